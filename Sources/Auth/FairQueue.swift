@@ -2,9 +2,9 @@
 package struct FairQueue<Client: Hashable, Work> {
     /// The maximum number of queued entries per client.
     private let limit: Int
-    private var waiting: [Client: [Work]] = [:]
+    private var workByClient: [Client: [Work]] = [:]
     /// Clients with work, the next one first.
-    private var order: [Client] = []
+    private var clientOrder: [Client] = []
 
     /// Creates a queue that holds up to `limit` entries per client.
     package init(limit: Int) {
@@ -15,22 +15,22 @@ package struct FairQueue<Client: Hashable, Work> {
     ///
     /// Returns false if the client has reached its limit.
     package mutating func add(_ work: Work, of client: Client) -> Bool {
-        let count = waiting[client]?.count ?? 0
+        let count = workByClient[client]?.count ?? 0
         guard count < limit else { return false }
-        if count == 0 { order.append(client) }
-        waiting[client, default: []].append(work)
+        if count == 0 { clientOrder.append(client) }
+        workByClient[client, default: []].append(work)
         return true
     }
 
     /// Takes the next client's oldest work; nil when the queue is empty.
     package mutating func next() -> Work? {
-        guard !order.isEmpty else { return nil }
-        let client = order.removeFirst()
-        guard var items = waiting.removeValue(forKey: client) else { return nil }
+        guard !clientOrder.isEmpty else { return nil }
+        let client = clientOrder.removeFirst()
+        guard var items = workByClient.removeValue(forKey: client) else { return nil }
         let work = items.removeFirst()
         if !items.isEmpty {
-            waiting[client] = items
-            order.append(client)
+            workByClient[client] = items
+            clientOrder.append(client)
         }
         return work
     }

@@ -7,16 +7,16 @@ import Synchronization
 package final class BackendLoad: Sendable {
     /// Cumulative totals of a backend's completed exchanges.
     package struct Totals: Sendable, Equatable {
-        package var ended: Int
+        package var completedCount: Int
         /// The total time in flight.
         package var nanoseconds: Int
         /// The number of failures caused by the backend.
-        package var failed: Int
+        package var failureCount: Int
 
-        package init(ended: Int = 0, nanoseconds: Int = 0, failed: Int = 0) {
-            self.ended = ended
+        package init(completedCount: Int = 0, nanoseconds: Int = 0, failureCount: Int = 0) {
+            self.completedCount = completedCount
             self.nanoseconds = nanoseconds
-            self.failed = failed
+            self.failureCount = failureCount
         }
     }
 
@@ -46,7 +46,7 @@ package final class BackendLoad: Sendable {
     }
 
     /// Decrements the in-flight count, and records the exchange's duration and whether the backend failed.
-    package func end(nanoseconds: UInt64, isFailure: Bool = false) {
+    package func recordCompletion(nanoseconds: UInt64, isFailure: Bool = false) {
         decrement()
         (counter.address + 1).pointee.wrappingAdd(1, ordering: .relaxed)
         (counter.address + 2).pointee.wrappingAdd(Int(truncatingIfNeeded: nanoseconds), ordering: .relaxed)
@@ -54,16 +54,16 @@ package final class BackendLoad: Sendable {
     }
 
     /// Records a failure caused by the backend.
-    package func fail() {
+    package func recordFailure() {
         (counter.address + 3).pointee.wrappingAdd(1, ordering: .relaxed)
     }
 
     /// The totals of the exchanges completed so far.
     package var totals: Totals {
         Totals(
-            ended: (counter.address + 1).pointee.load(ordering: .relaxed),
+            completedCount: (counter.address + 1).pointee.load(ordering: .relaxed),
             nanoseconds: (counter.address + 2).pointee.load(ordering: .relaxed),
-            failed: (counter.address + 3).pointee.load(ordering: .relaxed)
+            failureCount: (counter.address + 3).pointee.load(ordering: .relaxed)
         )
     }
 

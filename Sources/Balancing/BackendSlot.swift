@@ -21,7 +21,7 @@ struct BackendSlot: @unchecked Sendable {
     var inFlight: Int { counter.pointee.load(ordering: .relaxed) }
 
     /// Whether the limit allows one more while this many are in flight.
-    func admits(_ inFlight: Int) -> Bool {
+    func hasCapacity(_ inFlight: Int) -> Bool {
         inFlight < Int(limit)
     }
 

@@ -19,18 +19,18 @@ struct BackendSlotBlock: @unchecked Sendable {
     ///
     /// Nil leaves a lane unused.
     init(_ slots: [BackendSlot?], configured: [Int]) {
-        func counter(_ connectionPool: Int) -> Counter {
-            connectionPool < slots.count
-                ? slots[connectionPool]?.counter ?? Self.unusedCounter.address : Self.unusedCounter.address
+        func counter(_ lane: Int) -> Counter {
+            lane < slots.count
+                ? slots[lane]?.counter ?? Self.unusedCounter.address : Self.unusedCounter.address
         }
         counters = (
             counter(0), counter(1), counter(2), counter(3), counter(4), counter(5), counter(6), counter(7)
         )
-        for (connectionPool, slot) in slots.enumerated() {
+        for (lane, slot) in slots.enumerated() {
             guard let slot else { continue }
-            reciprocalWeights[connectionPool] = slot.reciprocalWeight
-            limits[connectionPool] = slot.limit
-            indices[connectionPool] = UInt32(configured[connectionPool])
+            reciprocalWeights[lane] = slot.reciprocalWeight
+            limits[lane] = slot.limit
+            indices[lane] = UInt32(configured[lane])
         }
     }
 

@@ -4,14 +4,14 @@
 struct HashTables: Sendable {
     /// Maps a key's hash to a position in the ``HashBackendList``.
     let mapping: Mapping
-    private let roster: HashBackendList?
+    private let backendList: HashBackendList?
     /// The configured index of each backend in the ``HashBackendList``.
-    let rankIndices: [UInt32]
+    let configuredIndices: [UInt32]
     /// The name hash of each backend in the ``HashBackendList``, for rendezvous hashing.
-    let rankHashes: [UInt64]
+    let nameHashes: [UInt64]
 
     enum Mapping: Sendable {
-        case nothing
+        case empty
         case alias(AliasTable)
         case rendezvous(RendezvousTable)
         case maglev(MaglevTable)
@@ -20,22 +20,22 @@ struct HashTables: Sendable {
     /// Builds the tables for `algorithm`, reusing `previous` if names and weights are unchanged.
     init(_ algorithm: BalancingAlgorithm, _ backends: [PickTable.Backend], previous: HashTables?) {
         guard algorithm.isHashBased else {
-            (mapping, roster, rankIndices, rankHashes) = (.nothing, nil, [], [])
+            (mapping, backendList, configuredIndices, nameHashes) = (.empty, nil, [], [])
             return
         }
-        let (roster, indices) = HashBackendList.make(backends)
-        self.roster = roster
-        rankIndices = indices
-        rankHashes = roster.entries.map { XXH64.hash($0.name) }
-        let kept = previous?.roster == roster ? previous?.mapping : nil
+        let (backendList, indices) = HashBackendList.make(backends)
+        self.backendList = backendList
+        configuredIndices = indices
+        nameHashes = backendList.entries.map { XXH64.hash($0.name) }
+        let kept = previous?.backendList == backendList ? previous?.mapping : nil
         mapping =
             switch (algorithm, kept) {
             case (.ipHash, .alias(let table)): .alias(table)
-            case (.ipHash, _): .alias(AliasTable(weights: roster.weights))
+            case (.ipHash, _): .alias(AliasTable(weights: backendList.weights))
             case (.consistentHash, .rendezvous(let table)): .rendezvous(table)
-            case (.consistentHash, _): .rendezvous(RendezvousTable(roster, names: rankHashes))
+            case (.consistentHash, _): .rendezvous(RendezvousTable(backendList, names: nameHashes))
             case (.maglev, .maglev(let table)): .maglev(table)
-            default: .maglev(MaglevTable(roster))
+            default: .maglev(MaglevTable(backendList))
             }
     }
 }

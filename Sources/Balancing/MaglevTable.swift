@@ -10,33 +10,33 @@ struct MaglevTable: Sendable {
     /// The minimum average number of slots per backend.
     ///
     /// With fewer, single slots would distort the shares.
-    private static let slotsPerBackendMin = 16
+    private static let minSlotsPerBackend = 16
     private static let offsetSeed: UInt64 = 1
     private static let skipSeed: UInt64 = 2
 
     /// The backend that owns each slot, as a position in the ``HashBackendList``.
-    private let ranks: [UInt32]
+    private let slotOwners: [UInt32]
 
-    var count: Int { ranks.count }
+    var count: Int { slotOwners.count }
 
     /// Builds the table in O(slots * log(slots)) on average.
-    init(_ roster: HashBackendList) {
-        guard let heaviest = roster.entries.map(\.weight).max() else {
-            ranks = []
+    init(_ backendList: HashBackendList) {
+        guard let heaviest = backendList.entries.map(\.weight).max() else {
+            slotOwners = []
             return
         }
-        let wanted = roster.entries.count * Self.slotsPerBackendMin
+        let wanted = backendList.entries.count * Self.minSlotsPerBackend
         let size = Self.sizes.first { $0 >= wanted } ?? Self.sizes[Self.sizes.count - 1]
         // Each backend's position in its permutation, and the step to the next one.
-        var offsets = roster.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
-        let skips = roster.entries.map { Int(XXH64.hash($0.name, seed: Self.skipSeed) % UInt64(size - 1)) + 1 }
+        var offsets = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
+        let skips = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.skipSeed) % UInt64(size - 1)) + 1 }
         // A backend has a turn whenever its weights so far reach the next multiple of the heaviest one.
-        var credits = [Int](repeating: 0, count: roster.entries.count)
+        var credits = [Int](repeating: 0, count: backendList.entries.count)
         var owners = [UInt32](repeating: .max, count: size)
         var free = size
         while free > 0 {
-            for rank in roster.entries.indices where free > 0 {
-                credits[rank] += roster.entries[rank].weight
+            for rank in backendList.entries.indices where free > 0 {
+                credits[rank] += backendList.entries[rank].weight
                 guard credits[rank] >= heaviest else { continue }
                 credits[rank] -= heaviest
                 while owners[offsets[rank]] != .max {
@@ -47,14 +47,14 @@ struct MaglevTable: Sendable {
                 free -= 1
             }
         }
-        ranks = owners
+        slotOwners = owners
     }
 
     /// The ``HashBackendList`` position of the backend for `hash`.
     ///
     /// The table must not be empty.
-    func rank(of hash: UInt64) -> Int {
+    func backendPosition(of hash: UInt64) -> Int {
         // The high half of the product is a slot without a division.
-        Int(ranks[Int(truncatingIfNeeded: hash.multipliedFullWidth(by: UInt64(ranks.count)).high)])
+        Int(slotOwners[Int(truncatingIfNeeded: hash.multipliedFullWidth(by: UInt64(slotOwners.count)).high)])
     }
 }

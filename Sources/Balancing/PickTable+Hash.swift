@@ -7,19 +7,19 @@ import Base
 extension PickTable {
     /// Consistent hashing: the key's owner, or the next best backend if that cannot take the request.
     func acquireByRendezvous(key: UInt64, tried: TriedIndices) -> PickResult {
-        guard case .rendezvous(let table) = tables.mapping else { return exhausted(tried: tried) }
+        guard case .rendezvous(let table) = hashTables.mapping else { return failureResult(tried: tried) }
         let hash = HashMixer.mix(key)
-        guard let owner = table.owner(of: RendezvousTable.Key(hash)) else { return exhausted(tried: tried) }
-        let index = Int(tables.rankIndices[owner])
+        guard let owner = table.owner(of: RendezvousTable.Key(hash)) else { return failureResult(tried: tried) }
+        let index = Int(hashTables.configuredIndices[owner])
         return tryAcquire(index, tried: tried) ? .backend(index) : acquireByRendezvous(hash: hash, tried: tried)
     }
 
     /// ip_hash and Maglev: the key's entry in the table; if that cannot take the request, the entry of its next hash.
     func acquireByProbing(key: UInt64, tried: TriedIndices) -> PickResult {
-        guard !tables.rankIndices.isEmpty else { return exhausted(tried: tried) }
+        guard !hashTables.configuredIndices.isEmpty else { return failureResult(tried: tried) }
         var hash = HashMixer.mix(key)
-        for _ in 0..<Self.probesMax {
-            let index = Int(tables.rankIndices[rank(of: hash)])
+        for _ in 0..<Self.maxProbes {
+            let index = Int(hashTables.configuredIndices[backendPosition(of: hash)])
             if tryAcquire(index, tried: tried) { return .backend(index) }
             hash = HashMixer.mix(hash)
         }
@@ -27,20 +27,20 @@ extension PickTable {
     }
 
     /// The number of hashes of a key that are looked up before all backends are compared: enough unless most of them are missing.
-    private static var probesMax: Int { 32 }
+    private static var maxProbes: Int { 32 }
 
-    private func rank(of hash: UInt64) -> Int {
-        switch tables.mapping {
+    private func backendPosition(of hash: UInt64) -> Int {
+        switch hashTables.mapping {
         case .alias(let table): table.draw(hash)
-        case .maglev(let table): table.rank(of: hash)
-        case .rendezvous, .nothing: 0
+        case .maglev(let table): table.backendPosition(of: hash)
+        case .rendezvous, .empty: 0
         }
     }
 
     /// Rendezvous hashing over all backends with a weight that can take the request.
     private func acquireByRendezvous(hash: UInt64, tried: TriedIndices) -> PickResult {
-        acquireByRendezvous(key: RendezvousTable.Key(hash), names: tables.rankHashes, tried: tried) {
-            Int(tables.rankIndices[$0])
+        acquireByRendezvous(key: RendezvousTable.Key(hash), names: hashTables.nameHashes, tried: tried) {
+            Int(hashTables.configuredIndices[$0])
         }
     }
 
@@ -56,10 +56,10 @@ extension PickTable {
                 guard slots.indices.contains(index), !tried.contains(index) else { continue }
                 let slot = slots[index]
                 guard slot.inFlight < Int(limit(index)) else { continue }
-                let score = RendezvousTable.score(key.number(name), reciprocalWeight: reciprocalWeights[index])
+                let score = RendezvousTable.score(key.combinedHash(name), reciprocalWeight: reciprocalWeights[index])
                 if score < bestScore { (best, bestScore) = (index, score) }
             }
-            guard let best else { return exhausted(tried: tried) }
+            guard let best else { return failureResult(tried: tried) }
             if slots[best].tryAcquire(limit: limit(best)) { return .backend(best) }
         }
     }

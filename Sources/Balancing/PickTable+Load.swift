@@ -8,16 +8,16 @@ extension PickTable {
     @inline(__always)
     func acquire(inFar isFar: Bool, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         switch (algorithm, isFar) {
-        case (.roundRobin, false): acquireRoundRobin(from: near, random: &random, tried: tried)
-        case (.roundRobin, true): acquireRoundRobin(from: far, random: &random, tried: tried)
-        case (.random, false): acquireBestOfTwo(from: near, random: &random, tried: tried)
-        case (.random, true): acquireBestOfTwo(from: far, random: &random, tried: tried)
+        case (.roundRobin, false): acquireRoundRobin(from: localZoneTier, random: &random, tried: tried)
+        case (.roundRobin, true): acquireRoundRobin(from: remoteZoneTier, random: &random, tried: tried)
+        case (.random, false): acquireBestOfTwo(from: localZoneTier, random: &random, tried: tried)
+        case (.random, true): acquireBestOfTwo(from: remoteZoneTier, random: &random, tried: tried)
         case (_, false):
-            acquireIdle(from: near, random: &random, tried: tried)
-                ?? acquireLeastLoaded(from: near, random: &random, tried: tried)
+            acquireIdle(from: localZoneTier, random: &random, tried: tried)
+                ?? acquireLeastLoaded(from: localZoneTier, random: &random, tried: tried)
         case (_, true):
-            acquireIdle(from: far, random: &random, tried: tried)
-                ?? acquireLeastLoaded(from: far, random: &random, tried: tried)
+            acquireIdle(from: remoteZoneTier, random: &random, tried: tried)
+                ?? acquireLeastLoaded(from: remoteZoneTier, random: &random, tried: tried)
         }
     }
 
@@ -28,10 +28,10 @@ extension PickTable {
     /// others. With cluster targets, ``TieBreaker`` serves the same purpose.
     @inline(__always)
     private func acquireIdle(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        guard let table = tier.aliasTable, !table.isEmpty, reader?.isCoordinated != true else { return nil }
+        guard let table = tier.aliasTable, !table.isEmpty, targetsReader?.isCoordinated != true else { return nil }
         let position = table.draw(random.next())
         guard tier.usable.slots[position].inFlight == 0 else { return nil }
-        let index = tier.usable.index(position)
+        let index = tier.usable.configuredIndex(position)
         return tryAcquire(index, tried: tried) ? index : nil
     }
 
@@ -43,9 +43,9 @@ extension PickTable {
         -> Int?
     {
         guard let turns = tier.schedule?.turns, !turns.isEmpty else { return nil }
-        for _ in 0..<Self.attemptsMax {
+        for _ in 0..<Self.maxAttempts {
             let turn = cursor.next(tier.isFar ? .far : .near) % UInt64(turns.count)
-            let index = tier.usable.index(Int(turns[Int(truncatingIfNeeded: turn)]))
+            let index = tier.usable.configuredIndex(Int(turns[Int(truncatingIfNeeded: turn)]))
             if tryAcquire(index, tried: tried) { return index }
         }
         return acquireLeastLoaded(from: tier, random: &random, tried: tried)
@@ -55,20 +55,20 @@ extension PickTable {
     ///
     /// The second wins only if it is less loaded both before and after taking the request. So while little is in flight the first
     /// draw counts, and the proportions are exactly those of the weights: one more request at a heavy backend is no reason to
-    /// choose a light one. With a ``SharedTargets`` the loads are those of all nodes, as far as known. Two random draws differ from
+    /// choose a light one. With a ``SharedLoadTargets`` the loads are those of all nodes, as far as known. Two random draws differ from
     /// node to node, so outdated counts do not send all nodes to the same backend.
     @inline(__always)
     private func acquireBestOfTwo(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
         -> Int?
     {
         guard let table = tier.aliasTable, !table.isEmpty else { return nil }
-        for _ in 0..<Self.attemptsMax {
+        for _ in 0..<Self.maxAttempts {
             let first = table.draw(random.next())
             let second = drawOther(than: first, among: tier.usable.count, from: table, random: &random)
             let isFirst = !isLessLoaded(second, than: first, in: tier.usable)
-            let better = tier.usable.index(isFirst ? first : second)
+            let better = tier.usable.configuredIndex(isFirst ? first : second)
             if tryAcquire(better, tried: tried) { return better }
-            let other = tier.usable.index(isFirst ? second : first)
+            let other = tier.usable.configuredIndex(isFirst ? second : first)
             if tryAcquire(other, tried: tried) { return other }
         }
         return acquireLeastLoaded(from: tier, random: &random, tried: tried)
@@ -76,13 +76,18 @@ extension PickTable {
 
     /// Least connections by the cluster's targets if there are any, otherwise by this node's own counts.
     private func acquireByTarget(
-        _ board: SharedTargetsReader,
+        _ loadTargets: LoadTargetsReader,
         from tier: borrowing ZoneTier,
         random: inout FastGenerator,
         tried: TriedIndices
     ) -> Int? {
-        if board.isCoordinated, algorithm == .leastConnections {
-            while let index = targets.least(inFar: tier.isFar, board: board, random: &random, tried: tried) {
+        if loadTargets.isCoordinated, algorithm == .leastConnections {
+            while let index = targetScanner.least(
+                inFar: tier.isFar,
+                loadTargets: loadTargets,
+                random: &random,
+                tried: tried
+            ) {
                 if slots[index].tryAcquire(limit: limit(index)) { return index }
             }
         }
@@ -97,8 +102,8 @@ extension PickTable {
     private func acquireLeastLoaded(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
         -> Int?
     {
-        guard let reader else { return acquireByLocalCounts(from: tier, random: &random, tried: tried) }
-        return acquireByTarget(reader, from: tier, random: &random, tried: tried)
+        guard let targetsReader else { return acquireByLocalCounts(from: tier, random: &random, tried: tried) }
+        return acquireByTarget(targetsReader, from: tier, random: &random, tried: tried)
     }
 
     /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
@@ -110,7 +115,7 @@ extension PickTable {
         // sees the new count.
         while let position = tier.usable.leastLoaded(random: &random, tried: tried) {
             let slot = tier.usable.slots[position]
-            if slot.tryAcquire(limit: slot.limit) { return tier.usable.index(position) }
+            if slot.tryAcquire(limit: slot.limit) { return tier.usable.configuredIndex(position) }
         }
         return nil
     }
@@ -124,7 +129,7 @@ extension PickTable {
         while true {
             var (least, chosen, ties) = (Float.infinity, -1, 1)
             for position in tier.usable.slots.indices {
-                let (slot, index) = (tier.usable.slots[position], tier.usable.index(position))
+                let (slot, index) = (tier.usable.slots[position], tier.usable.configuredIndex(position))
                 let inFlight = slot.inFlight
                 guard inFlight < Int(limit(index)), !tried.contains(index) else { continue }
                 let score = Float(inFlight &+ 1) * slot.reciprocalWeight
@@ -141,7 +146,7 @@ extension PickTable {
     }
 
     /// The number of candidates that an algorithm tries before it falls back to a scan of all backends.
-    private static var attemptsMax: Int { 8 }
+    private static var maxAttempts: Int { 8 }
 
     /// Draws a backend other than `first`, unless it is the only one.
     private func drawOther(
@@ -150,7 +155,7 @@ extension PickTable {
         from table: AliasTable,
         random: inout FastGenerator
     ) -> Int {
-        for _ in 0..<Self.attemptsMax {
+        for _ in 0..<Self.maxAttempts {
             let second = table.draw(random.next())
             if second != first { return second }
         }
@@ -163,9 +168,9 @@ extension PickTable {
     private func isLessLoaded(_ second: Int, than first: Int, in usable: UsableBackends) -> Bool {
         let (one, two) = (usable.slots[first], usable.slots[second])
         var (inOne, inTwo) = (Float(one.inFlight), Float(two.inFlight))
-        if let reader, reader.isCoordinated {
-            inOne += reader.remaining(usable.index(first))
-            inTwo += reader.remaining(usable.index(second))
+        if let targetsReader, targetsReader.isCoordinated {
+            inOne += targetsReader.peerInFlight(usable.configuredIndex(first))
+            inTwo += targetsReader.peerInFlight(usable.configuredIndex(second))
         }
         return inTwo * two.reciprocalWeight < inOne * one.reciprocalWeight
             && (inTwo + 1) * two.reciprocalWeight < (inOne + 1) * one.reciprocalWeight

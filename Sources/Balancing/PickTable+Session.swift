@@ -11,7 +11,7 @@ extension PickTable {
         guard slots.indices.contains(index), !tried.contains(index) else { return false }
         if slots[index].limit > 0 { return tryAcquire(index, tried: tried) }
         guard sessionLimits.indices.contains(index), sessionLimits[index] > 0 else { return false }
-        return slots[index].tryAcquire(limit: min(sessionLimits[index], reader?.limit(index) ?? .max))
+        return slots[index].tryAcquire(limit: min(sessionLimits[index], targetsReader?.limit(index) ?? .max))
     }
 
     /// Picks a backend by weighted rendezvous hashing in O(count), regardless of the pool's algorithm.
@@ -20,7 +20,7 @@ extension PickTable {
     /// hash of each backend's name.
     package func acquire(key: UInt64, nameHashes: [UInt64], tried: TriedIndices = TriedIndices()) -> PickResult {
         let pick = acquireByRendezvous(key: RendezvousTable.Key(key), names: nameHashes, tried: tried) { $0 }
-        guard pick == .none, let spare else { return pick }
-        return spare.acquire(key: key, nameHashes: nameHashes, tried: tried)
+        guard pick == .none, let standbyTable else { return pick }
+        return standbyTable.acquire(key: key, nameHashes: nameHashes, tried: tried)
     }
 }

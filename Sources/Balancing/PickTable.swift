@@ -24,21 +24,21 @@ package final class PickTable: Sendable {
         package var load: BackendLoad
         /// The in-flight limit, at least 1, or nil for none.
         ///
-        /// It is exact on a single node. With ``SharedTargets`` it is cluster-wide and approximate
+        /// It is exact on a single node. With ``SharedLoadTargets`` it is cluster-wide and approximate
         /// (``ClusterConnectionLimit``).
         package var maxConnections: Int?
-        /// The current weight multiplier, 0.01 to 1: slow start times ``SuccessFactor``.
+        /// The current weight multiplier, 0.01 to 1: slow start times ``SuccessRateWeightFactor``.
         ///
         /// Hash algorithms ignore it, to avoid remapping keys temporarily.
         package var share: Float
-        /// Whether the backend is in this node's zone, or zones are unused (``ZonePlan``).
+        /// Whether the backend is in this node's zone, or zones are unused (``ZoneTrafficSplit``).
         ///
         /// Hash algorithms ignore it.
         package var isNear: Bool
         /// Whether the backend serves existing sticky sessions while it accepts no new work.
         package var keepsSessions = false
         /// The backup tier, or 0 for a primary backend (``BackupTiers``).
-        package var backup = 0
+        package var backupTier = 0
 
         package init(
             name: String,
@@ -65,13 +65,13 @@ package final class PickTable: Sendable {
     }
 
     /// The greatest weight; it limits the sum of weights, and so the memory of a schedule.
-    package static let weightMax = 256
+    package static let maxWeight = 256
 
     package let algorithm: BalancingAlgorithm
     /// The round-robin position, shared across successive tables.
     package let cursor: RoundRobinCursor
     /// The cluster's targets and limits; nil for a node that follows its own counts.
-    package let board: SharedTargets?
+    package let loadTargets: SharedLoadTargets?
 
     /// All backends in configured order; unusable ones have a limit of 0.
     let slots: [BackendSlot]
@@ -82,18 +82,18 @@ package final class PickTable: Sendable {
     /// Empty if there is no such backend.
     let sessionLimits: [Int32]
     /// The usable backends in this node's zone, or all usable backends without zones.
-    let near: ZoneTier
+    let localZoneTier: ZoneTier
     /// The usable backends of other zones.
-    let far: ZoneTier
-    private let hasFar: Bool
+    let remoteZoneTier: ZoneTier
+    private let hasRemoteZones: Bool
     /// The share of requests that is offered to this node's zone first, which is 1 if no other zone is usable.
-    let plan: ZonePlan
-    let tables: HashTables
+    let zoneSplit: ZoneTrafficSplit
+    let hashTables: HashTables
     /// Empty unless the algorithm is least connections and there are cluster load targets.
-    let targets: TargetBlocks
-    let reader: SharedTargetsReader?
+    let targetScanner: LoadTargetScanner
+    let targetsReader: LoadTargetsReader?
     /// The table of standby backups, if any, used once a request has tried all active backends.
-    let spare: PickTable?
+    let standbyTable: PickTable?
     /// Keeps alive the counters that the slots point at.
     private let loads: [BackendLoad]
 
@@ -114,14 +114,14 @@ package final class PickTable: Sendable {
         backends: [Backend],
         reusing previous: PickTable? = nil,
         cursor: RoundRobinCursor? = nil,
-        board: SharedTargets? = nil,
+        loadTargets: SharedLoadTargets? = nil,
         spares: [Backend]? = nil
     ) {
-        precondition(backends.allSatisfy { 0...Self.weightMax ~= $0.weight }, "weight must be 0 to 256")
-        precondition(board.map { $0.count == backends.count } ?? true, "targets must match the backend list")
+        precondition(backends.allSatisfy { 0...Self.maxWeight ~= $0.weight }, "weight must be 0 to 256")
+        precondition(loadTargets.map { $0.count == backends.count } ?? true, "targets must match the backend list")
         self.algorithm = algorithm
         self.cursor = cursor ?? previous?.cursor ?? RoundRobinCursor()
-        self.board = board
+        self.loadTargets = loadTargets
         loads = backends.map(\.load)
         let slots = backends.map {
             BackendSlot($0, weight: algorithm.isHashBased ? Float($0.weight) : $0.effectiveWeight)
@@ -133,27 +133,34 @@ package final class PickTable: Sendable {
             keepsSessions
             ? backends.map { $0.keepsSessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
         let isNear = backends.map { algorithm.isHashBased || $0.isNear }
-        near = ZoneTier(isFar: false, algorithm, backends, slots: slots, isIncluded: isNear, previous: previous?.near)
-        far = ZoneTier(
+        localZoneTier = ZoneTier(
+            isFar: false,
+            algorithm,
+            backends,
+            slots: slots,
+            isIncluded: isNear,
+            previous: previous?.localZoneTier
+        )
+        remoteZoneTier = ZoneTier(
             isFar: true,
             algorithm,
             backends,
             slots: slots,
             isIncluded: isNear.map(!),
-            previous: previous?.far
+            previous: previous?.remoteZoneTier
         )
-        hasFar = far.usable.count > 0
-        plan = ZonePlan(backends)
-        tables = HashTables(algorithm, backends, previous: previous?.tables)
-        targets = TargetBlocks(slots: slots, board: algorithm == .leastConnections ? board : nil)
-        reader = board?.reader
-        spare = spares.map { spares in
+        hasRemoteZones = remoteZoneTier.usable.count > 0
+        zoneSplit = ZoneTrafficSplit(backends)
+        hashTables = HashTables(algorithm, backends, previous: previous?.hashTables)
+        targetScanner = LoadTargetScanner(slots: slots, loadTargets: algorithm == .leastConnections ? loadTargets : nil)
+        targetsReader = loadTargets?.reader
+        standbyTable = spares.map { spares in
             let tiers = BackupTiers(spares)
             return PickTable(
                 algorithm: algorithm,
-                backends: tiers.inUse,
-                reusing: previous?.spare,
-                spares: tiers.spares
+                backends: tiers.activeBackends,
+                reusing: previous?.standbyTable,
+                spares: tiers.standbyBackends
             )
         }
     }
@@ -161,7 +168,7 @@ package final class PickTable: Sendable {
     package var count: Int { slots.count }
 
     /// How many backends may take new work.
-    package var usableCount: Int { near.usable.count + far.usable.count }
+    package var usableCount: Int { localZoneTier.usable.count + remoteZoneTier.usable.count }
 
     /// Picks a backend for a request and increments its in-flight count.
     ///
@@ -171,25 +178,25 @@ package final class PickTable: Sendable {
     ///   - tried: The backends to skip because this request already tried them.
     /// - Returns: The backend, or the reason why there is none, in which case no counter changes.
     package func acquire(key: UInt64, random: inout FastGenerator, tried: TriedIndices = TriedIndices()) -> PickResult {
-        let pick = acquireInUse(key: key, random: &random, tried: tried)
-        guard pick == .none, let spare else { return pick }
-        return spare.acquire(key: key, random: &random, tried: tried)
+        let pick = acquireActive(key: key, random: &random, tried: tried)
+        guard pick == .none, let standbyTable else { return pick }
+        return standbyTable.acquire(key: key, random: &random, tried: tried)
     }
 
     @inline(__always)
-    private func acquireInUse(key: UInt64, random: inout FastGenerator, tried: TriedIndices) -> PickResult {
+    private func acquireActive(key: UInt64, random: inout FastGenerator, tried: TriedIndices) -> PickResult {
         switch algorithm {
         case .consistentHash: return acquireByRendezvous(key: key, tried: tried)
         case .ipHash, .maglev: return acquireByProbing(key: key, tried: tried)
         case .leastConnections, .roundRobin, .random: break
         }
         let index =
-            hasFar ? acquireFromTiers(&random, tried) : acquire(inFar: false, random: &random, tried: tried)
-        return index.map(PickResult.backend) ?? exhausted(tried: tried)
+            hasRemoteZones ? acquireFromTiers(&random, tried) : acquire(inFar: false, random: &random, tried: tried)
+        return index.map(PickResult.backend) ?? failureResult(tried: tried)
     }
 
     private func acquireFromTiers(_ random: inout FastGenerator, _ tried: TriedIndices) -> Int? {
-        let isFar = !cursor.staysNear(share: plan.nearShare)
+        let isFar = !cursor.choosesLocalZone(share: zoneSplit.localZoneShare)
         return acquire(inFar: isFar, random: &random, tried: tried)
             ?? acquire(inFar: !isFar, random: &random, tried: tried)
     }
@@ -212,8 +219,8 @@ package final class PickTable: Sendable {
     /// This node's current in-flight limit for a backend.
     func limit(_ index: Int) -> Int32 {
         let limit = slots[index].limit
-        guard let reader, limit != .max else { return limit }
-        return min(limit, reader.limit(index))
+        guard let targetsReader, limit != .max else { return limit }
+        return min(limit, targetsReader.limit(index))
     }
 
     /// Increments a backend's in-flight count unless it was tried, is unusable or is full.
@@ -223,15 +230,16 @@ package final class PickTable: Sendable {
 
     /// Whether an untried backend accepts new work, even if it is currently full.
     package func hasUntried(than tried: TriedIndices) -> Bool {
-        hasOtherInUse(than: tried) || spare?.hasUntried(than: tried) ?? false
+        hasUntriedActive(than: tried) || standbyTable?.hasUntried(than: tried) ?? false
     }
 
-    private func hasOtherInUse(than tried: TriedIndices) -> Bool {
-        usableCount > tried.count || near.usable.hasUntried(than: tried) || far.usable.hasUntried(than: tried)
+    private func hasUntriedActive(than tried: TriedIndices) -> Bool {
+        usableCount > tried.count || localZoneTier.usable.hasUntried(than: tried)
+            || remoteZoneTier.usable.hasUntried(than: tried)
     }
 
     /// The reason why no backend was picked.
-    func exhausted(tried: TriedIndices) -> PickResult {
-        hasOtherInUse(than: tried) ? .full : .none
+    func failureResult(tried: TriedIndices) -> PickResult {
+        hasUntriedActive(than: tried) ? .full : .none
     }
 }

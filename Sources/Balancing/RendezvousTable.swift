@@ -19,13 +19,13 @@ struct RendezvousTable: Sendable {
     private let groups: [WeightGroup]
     private let names: [UInt64]
     /// The ``HashBackendList`` position of each entry in `names`.
-    private let ranks: [UInt32]
+    private let backendPositions: [UInt32]
 
     /// Builds the table from the backends and their name hashes.
-    init(_ roster: HashBackendList, names: [UInt64]) {
-        let weights = roster.weights
+    init(_ backendList: HashBackendList, names: [UInt64]) {
+        let weights = backendList.weights
         let order = weights.indices.sorted { (weights[$0], $0) < (weights[$1], $1) }
-        self.ranks = order.map { UInt32($0) }
+        self.backendPositions = order.map { UInt32($0) }
         self.names = order.map { names[$0] }
         var groups: [WeightGroup] = []
         for (position, rank) in order.enumerated() {
@@ -49,31 +49,31 @@ struct RendezvousTable: Sendable {
                 var greatest: UInt64 = 0
                 var winner = group.positions.lowerBound
                 for position in group.positions {
-                    let number = key.number(names[position])
+                    let number = key.combinedHash(names[position])
                     if number > greatest { (greatest, winner) = (number, position) }
                 }
                 let score = Self.score(greatest, reciprocalWeight: group.reciprocalWeight)
                 if score < bestScore { (best, bestScore) = (winner, score) }
             }
         }
-        return best.map { Int(self.ranks[$0]) }
+        return best.map { Int(self.backendPositions[$0]) }
     }
 
     /// A request key prepared for scoring.
     struct Key {
-        private let one: UInt64
-        private let other: UInt64
+        private let firstHash: UInt64
+        private let secondHash: UInt64
 
         /// Creates a key from 64 well-mixed bits.
         init(_ hash: UInt64) {
-            self.one = hash
-            self.other = HashMixer.mix(hash)
+            self.firstHash = hash
+            self.secondHash = HashMixer.mix(hash)
         }
 
         /// Hashes this key together with a backend's name hash.
         @inline(__always)
-        func number(_ name: UInt64) -> UInt64 {
-            let product = (self.one ^ name).multipliedFullWidth(by: self.other ^ name)
+        func combinedHash(_ name: UInt64) -> UInt64 {
+            let product = (self.firstHash ^ name).multipliedFullWidth(by: self.secondHash ^ name)
             return product.high ^ product.low
         }
     }

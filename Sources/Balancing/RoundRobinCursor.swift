@@ -4,18 +4,18 @@ import Synchronization
 ///
 /// It outlives a ``PickTable``, so that a new snapshot does not start at the first backend again.
 package final class RoundRobinCursor: Sendable {
-    private let turns: PaddedCounter
+    private let counters: PaddedCounter
 
     /// Selects the counter for the near tier, the far tier or the choice between them.
     enum Counter: Int {
-        case near, far, choice
+        case near, far, zoneChoice
     }
 
     /// Creates a cursor at `phase`, modulo the schedule's period.
     ///
     /// Different phases keep nodes from starting with the same backend.
     package init(phase: UInt64 = 0) {
-        turns = PaddedCounter(repeating: Int(truncatingIfNeeded: phase))
+        counters = PaddedCounter(repeating: Int(truncatingIfNeeded: phase))
     }
 
     /// Creates a cursor whose phase derives from the node's name, so that cluster nodes are out of step.
@@ -24,15 +24,17 @@ package final class RoundRobinCursor: Sendable {
     }
 
     func next(_ turn: Counter) -> UInt64 {
-        UInt64(truncatingIfNeeded: (turns.address + turn.rawValue).pointee.wrappingAdd(1, ordering: .relaxed).oldValue)
+        UInt64(
+            truncatingIfNeeded: (counters.address + turn.rawValue).pointee.wrappingAdd(1, ordering: .relaxed).oldValue
+        )
     }
 
     /// Whether the next request goes to the near tier: in any sequence of requests `share` of them do, to within one request.
     ///
     /// Multiples of the share, modulo 1, wrap around exactly that often, and as evenly as possible.
-    func staysNear(share: Float) -> Bool {
+    func choosesLocalZone(share: Float) -> Bool {
         guard share < 1 else { return true }
         let step = UInt32(max(0, share) * 0x1p32)
-        return UInt32(truncatingIfNeeded: next(.choice)) &* step < step
+        return UInt32(truncatingIfNeeded: next(.zoneChoice)) &* step < step
     }
 }

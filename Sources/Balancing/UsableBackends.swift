@@ -3,7 +3,7 @@ import Base
 /// The backends that may take new work, packed densely for a scan eight at a time.
 struct UsableBackends: Sendable {
     /// Up to this many backends, a scan costs hardly more than looking at random ones first.
-    private static let scanMax = 64
+    private static let maxScan = 64
     /// The number of random backends that are examined for an idle one before a scan.
     private static let sampleCount = 4
 
@@ -13,14 +13,14 @@ struct UsableBackends: Sendable {
     private let blocks: [BackendSlotBlock]
     let hasLimits: Bool
     /// The score of the heaviest backend when it is idle: the lowest possible score.
-    private let floor: Float
+    private let minScore: Float
 
     /// Packs the backends at the `chosen` configured indices.
     init(_ all: [BackendSlot], chosen: [Int]) {
         let slots = chosen.map { all[$0] }
         self.slots = slots
         indices = chosen.map { UInt32($0) }
-        floor = slots.map(\.reciprocalWeight).min() ?? 0
+        minScore = slots.map(\.reciprocalWeight).min() ?? 0
         hasLimits = slots.contains { $0.limit != .max }
         blocks = stride(from: 0, to: chosen.count, by: 8).map { start in
             let range = start..<min(start + 8, chosen.count)
@@ -31,7 +31,7 @@ struct UsableBackends: Sendable {
     var count: Int { slots.count }
 
     /// The configured index of the usable backend at `position`.
-    func index(_ position: Int) -> Int {
+    func configuredIndex(_ position: Int) -> Int {
         Int(indices[position])
     }
 
@@ -47,24 +47,24 @@ struct UsableBackends: Sendable {
     /// where first. A random draw then picks one of the occurrences, and only if it is not the first of its lane is that lane
     /// scanned again.
     func leastLoaded(random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        if count > Self.scanMax {
+        if count > Self.maxScan {
             for _ in 0..<Self.sampleCount {
                 let position = random.below(count)
-                if score(position, tried: tried) == floor { return position }
+                if score(position, tried: tried) == minScore { return position }
             }
         }
-        let (least, connectionPoolTies, first) = scanLanes(tried: tried)
+        let (least, laneTies, first) = scanLanes(tried: tried)
         let score = least.min()
         guard score < .infinity else { return nil }
-        let ties = connectionPoolTies.replacing(with: 0, where: least .!= score)
+        let ties = laneTies.replacing(with: 0, where: least .!= score)
         let total = Int(ties.wrappedSum())
         var chosen = total == 1 ? 0 : random.below(total)
-        var connectionPool = 0
-        while chosen >= Int(ties[connectionPool]) {
-            chosen -= Int(ties[connectionPool])
-            connectionPool += 1
+        var lane = 0
+        while chosen >= Int(ties[lane]) {
+            chosen -= Int(ties[lane])
+            lane += 1
         }
-        let position = Int(first[connectionPool]) * 8 + connectionPool
+        let position = Int(first[lane]) * 8 + lane
         return chosen == 0 ? position : occurrence(chosen, of: score, after: position, tried: tried)
     }
 
@@ -105,7 +105,9 @@ struct UsableBackends: Sendable {
     private func score(_ position: Int, tried: TriedIndices) -> Float {
         let slot = slots[position]
         let inFlight = slot.inFlight
-        guard slot.admits(inFlight), tried.isEmpty || !tried.contains(index(position)) else { return .infinity }
+        guard slot.hasCapacity(inFlight), tried.isEmpty || !tried.contains(configuredIndex(position)) else {
+            return .infinity
+        }
         return Float(inFlight &+ 1) * slot.reciprocalWeight
     }
 }

@@ -28,8 +28,8 @@ package enum XXH64 {
             offset += 8
         }
         if offset + 4 <= bytes.count {
-            let connectionPool = UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
-            hash ^= UInt64(connectionPool) &* prime1
+            let lane = UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
+            hash ^= UInt64(lane) &* prime1
             hash = rotate(hash, 23) &* prime2 &+ prime3
             offset += 4
         }
@@ -73,12 +73,12 @@ package enum XXH64 {
         UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
-    private static func round(_ accumulator: UInt64, _ connectionPool: UInt64) -> UInt64 {
-        rotate(accumulator &+ connectionPool &* prime2, 31) &* prime1
+    private static func round(_ accumulator: UInt64, _ lane: UInt64) -> UInt64 {
+        rotate(accumulator &+ lane &* prime2, 31) &* prime1
     }
 
-    private static func merge(_ hash: UInt64, _ connectionPool: UInt64) -> UInt64 {
-        (hash ^ round(0, connectionPool)) &* prime1 &+ prime4
+    private static func merge(_ hash: UInt64, _ lane: UInt64) -> UInt64 {
+        (hash ^ round(0, lane)) &* prime1 &+ prime4
     }
 
     private static func rotate(_ value: UInt64, _ bits: UInt64) -> UInt64 {

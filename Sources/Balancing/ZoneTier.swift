@@ -1,9 +1,9 @@
-/// The usable backends of the near or far tier (``ZonePlan``), with precomputed tables for non-hash algorithms.
+/// The usable backends of the near or far tier (``ZoneTrafficSplit``), with precomputed tables for non-hash algorithms.
 ///
 /// Without zones there is one tier.
 struct ZoneTier: Sendable {
     /// The maximum schedule period while some weights are scaled down.
-    private static let turnsMax = 1 << 16
+    private static let maxTurns = 1 << 16
     /// The number of steps per weight unit while some weights are scaled down.
     private static let resolution = 64
 
@@ -43,7 +43,7 @@ struct ZoneTier: Sendable {
         guard chosen.contains(where: { backends[$0].share < 1 }) else { return weights }
         let sum = weights.reduce(0, +)
         var resolution = Self.resolution
-        while resolution > 1, sum * resolution > turnsMax { resolution /= 2 }
+        while resolution > 1, sum * resolution > maxTurns { resolution /= 2 }
         return chosen.map { max(1, Int((backends[$0].effectiveWeight * Float(resolution)).rounded())) }
     }
 }

@@ -6,7 +6,7 @@ package struct ClusterHooks: Sendable {
     /// Called when members, their metadata or the active overrides change.
     ///
     /// It runs before ``onJoined``, so that backends added by operators exist before the first request.
-    package var onView: @Sendable (ClusterView) -> Void = { _ in }
+    package var onViewChanged: @Sendable (ClusterView) -> Void = { _ in }
     /// Called with another member's partial load report and its monotonic arrival time.
     package var onLoad: @Sendable (MemberIdentity, LoadReport, Duration) -> Void = { _, _, _ in }
     /// Called with another member's health reports, which cover only some of its backends.
@@ -18,7 +18,7 @@ package struct ClusterHooks: Sendable {
     /// Called when no member responds.
     ///
     /// Discovery continues.
-    package var onAlone: @Sendable () -> Void = {}
+    package var onNoPeersFound: @Sendable () -> Void = {}
     /// Called with this node's new name after a name conflict.
     package var onRenamed: @Sendable (String) -> Void = { _ in }
     /// Returns this node's own DNS result for a backend name, if any.

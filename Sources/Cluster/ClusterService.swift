@@ -18,9 +18,9 @@ package final class ClusterService: Service {
     private let eventLoop: any EventLoop
     private let security: ClusterSettings.Security
     /// Resolved as soon as the sockets are bound.
-    private let opened = FutureValue<SocketAddress>()
+    private let socketsBound = FutureValue<SocketAddress>()
     /// Resolved once the node has started gossiping.
-    private let bound = FutureValue<SocketAddress>()
+    private let gossipStarted = FutureValue<SocketAddress>()
 
     /// Creates the service without opening any socket.
     ///
@@ -58,7 +58,7 @@ package final class ClusterService: Service {
         do {
             try await self.start()
         } catch {
-            for address in [self.opened, self.bound] { address.resolve(.failure(error)) }
+            for address in [self.socketsBound, self.gossipStarted] { address.resolve(.failure(error)) }
             await self.close()
             throw error
         }
@@ -70,30 +70,30 @@ package final class ClusterService: Service {
 
     /// Waits for the bound address, including the port that the kernel chose.
     package var boundAddress: SocketAddress {
-        get async throws { try await self.bound.value() }
+        get async throws { try await self.gossipStarted.value() }
     }
 
     /// Waits until the address is bound, and throws if binding fails.
-    package func waitUntilBound() async throws { _ = try await self.opened.value() }
+    package func waitUntilBound() async throws { _ = try await self.socketsBound.value() }
 
     private func start() async throws {
         let runner = self.runner
         let settings = runner.settings
         guard let wanted = settings.bindAddress else { return await self.startStandalone() }
         // Binds before reading from the disk, which may take long: if the address is in use, the node should end at once.
-        let address = try await self.eventLoop.flatSubmit { runner.open(at: wanted) }.get()
-        self.opened.resolve(.success(address))
+        let address = try await self.eventLoop.flatSubmit { runner.openSockets(at: wanted) }.get()
+        self.socketsBound.resolve(.success(address))
         let found = try await runner.persister.load()
         let lookup = runner.seedLookup.look(up: settings.seeds)
         // Waits longer for the lookup of seeds only if the node's own address depends on it.
-        let waitsLonger = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
-        let result = try? await lookup.failing(after: waitsLonger ? Self.lookupTimeout : .milliseconds(50)).get()
+        let usesLongTimeout = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
+        let result = try? await lookup.failing(after: usesLongTimeout ? Self.lookupTimeout : .milliseconds(50)).get()
         try await self.eventLoop.submit {
             if let result { runner.apply(result) }
             try runner.start(bound: address, saved: runner.persister.restore(found, log: runner.logger))
-            if result == nil { runner.lookUp(lookup) }
+            if result == nil { runner.applyWhenComplete(lookup) }
         }.get()
-        self.bound.resolve(.success(address))
+        self.gossipStarted.resolve(.success(address))
     }
 
     /// Loads the overrides of a node without a cluster.
@@ -134,7 +134,7 @@ package final class ClusterService: Service {
         let runner = self.runner
         self.eventLoop.execute {
             runner.metadata = metadata
-            runner.feed(.metadata(metadata))
+            runner.dispatch(.metadata(metadata))
         }
     }
 
@@ -156,7 +156,7 @@ package final class ClusterService: Service {
         let runner = self.runner
         let isApplied = try? await self.eventLoop.submit {
             guard runner.lifecycle == .running else { return false }
-            runner.feed(.setOverride(subject, value: value, expiry: expiry))
+            runner.dispatch(.setOverride(subject, value: value, expiry: expiry))
             return runner.view?.overrides.first { $0.subject == subject }?.value == value
         }.get()
         return isApplied ?? false
@@ -205,7 +205,7 @@ package final class ClusterService: Service {
 /// Operator commands other than overrides.
 extension ClusterService {
     /// Removes a dead or departed member from the whole cluster.
-    package func forget(_ name: String) async -> ForgetMemberResult {
+    package func forgetMember(_ name: String) async -> ForgetMemberResult {
         let runner = self.runner
         return (try? await runner.eventLoop.submit { runner.forgetMember(name) }.get()) ?? .unavailable
     }
@@ -221,7 +221,7 @@ extension ClusterService {
 
 extension ConnectivitySurveyResult.Member {
     /// The address that it advertises for gossip: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
-    package var addressText: String { self.address.text }
+    package var addressText: String { self.address.displayString }
 }
 
 /// Application-level queries between members.
@@ -231,11 +231,13 @@ extension ClusterService {
     /// The long timeout is four seconds, and the normal one is under a second.
     ///
     /// - Returns: The replies sorted by member name, or none if this node is not in a cluster.
-    package func queryPeers(_ question: [UInt8], of names: Set<String>? = nil, waitsLonger: Bool = false) async
+    package func queryPeers(_ question: [UInt8], of names: Set<String>? = nil, usesLongTimeout: Bool = false) async
         -> [PeerQueryReply]
     {
         let runner = self.runner
-        let replies = runner.eventLoop.flatSubmit { runner.queryPeers(question, of: names, waitsLonger: waitsLonger) }
+        let replies = runner.eventLoop.flatSubmit {
+            runner.queryPeers(question, of: names, usesLongTimeout: usesLongTimeout)
+        }
         return (try? await replies.get()) ?? []
     }
 }
@@ -273,7 +275,7 @@ extension EventLoopFuture where Value: Sendable {
     /// The same result, or a failure if it takes longer than this.
     fileprivate func failing(after time: TimeAmount) -> EventLoopFuture<Value> {
         let promise = self.eventLoop.makePromise(of: Value.self)
-        let task = self.eventLoop.scheduleTask(in: time) { promise.fail(ClusterError.ended) }
+        let task = self.eventLoop.scheduleTask(in: time) { promise.fail(ClusterError.stopped) }
         self.whenComplete {
             task.cancel()
             promise.completeWith($0)
@@ -288,14 +290,14 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     case cannotBind(address: String, reason: String)
     /// There is no IP address to advertise at which others could reach the node.
     case nothingToAdvertise
-    case ended
+    case stopped
 
     package var description: String {
         switch self {
         case .cannotBind(let address, let reason):
             "cluster: cannot listen on \(address): \(reason); both UDP and TCP must be free there"
         case .nothingToAdvertise: "cannot determine an address to advertise; set cluster.advertise"
-        case .ended: "the cluster service has stopped"
+        case .stopped: "the cluster service has stopped"
         }
     }
 }

@@ -50,7 +50,7 @@ package struct ClusterSettings: Sendable {
     /// The gossip's times and limits.
     package var gossip = GossipSettings()
     /// How seeds are looked up; tests replace it with names of their own.
-    var lookup = SeedLookup.Intervals()
+    var lookup = SeedLookup.Options()
 
     /// Whose override files this node may adopt.
     ///
@@ -60,7 +60,7 @@ package struct ClusterSettings: Sendable {
     }
 
     /// The most seeds and seeds' addresses that are used; a name may resolve to many addresses.
-    static let seedsMax = 256
+    static let maxSeeds = 256
 
     package init(
         nodeName: String,

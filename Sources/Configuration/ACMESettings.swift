@@ -45,7 +45,7 @@ package struct ACMESettings: Sendable, Equatable {
         /// `zerossl`, which requires an existing account.
         static let zeroSSL = Self(url: "https://acme.zerossl.com/v2/DV90")
         /// ACME servers that can be configured by name.
-        static let known = [
+        static let namedServers = [
             "letsencrypt": letsEncrypt,
             "letsencrypt-staging": Self(url: "https://acme-staging-v02.api.letsencrypt.org/directory"),
             "zerossl": zeroSSL,

@@ -63,7 +63,7 @@ extension Configuration {
         let configuration = inclusion.tree(of: bytes, named: file, sharing: shared).flatMap { root in
             Configuration.read(ConfigurationValue(value: root.value, location: root.location, path: "", report: report))
         }
-        report.check(regex: checkRegex, file: checkFile)
+        report.runDeferredChecks(regex: checkRegex, file: checkFile)
         let errors = report.finish()
         for warning in report.warnings { warn(warning) }
         if let errors { throw errors }

@@ -1,9 +1,9 @@
 /// Information about the host, which several Apus instances may share.
 package struct HostInfo: Sendable {
     /// The highest instance number; 1 for a single instance.
-    package var instances: Int
+    package var instanceCount: Int
     /// Whether the instance count was detected rather than given, which makes port conflicts warnings.
-    package var isDetected: Bool
+    package var isInstanceCountDetected: Bool
     /// Where systemd listens for the instances, by `FileDescriptorName=`.
     package var sockets: [String: [Endpoint]]
     /// The names of systemd's UDP sockets; nil if unknown.
@@ -22,13 +22,13 @@ package struct HostInfo: Sendable {
 
     /// The defaults describe an unknown host with one instance.
     package init(
-        instances: Int = 1,
-        isDetected: Bool = false,
+        instanceCount: Int = 1,
+        isInstanceCountDetected: Bool = false,
         sockets: [String: [Endpoint]] = [:],
         bindProblem: @escaping @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem? = { _, _ in nil }
     ) {
-        self.instances = instances
-        self.isDetected = isDetected
+        self.instanceCount = instanceCount
+        self.isInstanceCountDetected = isInstanceCountDetected
         self.sockets = sockets
         self.bindProblem = bindProblem
     }

@@ -47,7 +47,7 @@ package struct Template: Sendable, Equatable {
     package private(set) var unknownNames: [String] = []
     package var hasVariables: Bool { parts.contains { if case .value = $0 { true } else { false } } }
 
-    package var maps: [String] { parts.compactMap { if case .value(.map(let name), _) = $0 { name } else { nil } } }
+    package var mapNames: [String] { parts.compactMap { if case .value(.map(let name), _) = $0 { name } else { nil } } }
 
     /// Parses a template.
     ///
@@ -85,7 +85,7 @@ package struct Template: Sendable, Equatable {
     ]
 
     /// The list of variables, for error messages.
-    static var nameRule: String {
+    static var variableListHint: String {
         let all = names.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
         return "variables are " + all.joined(separator: ", ")
     }

@@ -24,7 +24,7 @@ package struct AdminHandlers: Sendable {
     /// Applies a backend override on this node and propagates it to the cluster.
     package var override: @Sendable (BackendCommand) async -> CommandOutcome
     /// Drains (true) or undrains (false) this node.
-    package var nodeDrain: @Sendable (Bool) async -> CommandOutcome
+    package var setNodeDrain: @Sendable (Bool) async -> CommandOutcome
     /// Removes a dead or departed member from the cluster's member list.
     package var forgetMember: @Sendable (String) async -> CommandOutcome
     /// Checks connectivity between all members.
@@ -32,7 +32,7 @@ package struct AdminHandlers: Sendable {
     /// Returns nil on a standalone node.
     package var checkMembers: @Sendable () async -> ConnectivityReport?
     /// Returns the backends that operators added or removed, sorted by pool and address.
-    package var additions: @Sendable () async -> [BackendListOverrideReport]
+    package var backendListOverrides: @Sendable () async -> [BackendListOverrideReport]
     /// Adds or removes a backend on this node and propagates the change to the cluster.
     package var changeBackendList: @Sendable (BackendListCommand) async -> BackendListOutcome
     /// Returns all active overrides, sorted by pool and backend.
@@ -58,7 +58,7 @@ package struct AdminHandlers: Sendable {
     /// Whether the process is live.
     ///
     /// Called on every probe, so it must be cheap.
-    package var live: @Sendable () -> Bool
+    package var isLive: @Sendable () -> Bool
 
     /// The handler of the ban routes.
     ///
@@ -79,10 +79,10 @@ package struct AdminHandlers: Sendable {
         overview: @escaping @Sendable (OverviewQuery) async -> ClusterOverview? = { _ in nil },
         timeSeries: @escaping @Sendable (TimeSeriesQuery) async -> TimeSeriesSet = { _ in TimeSeriesSet() },
         override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .unsupported },
-        nodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .unsupported },
+        setNodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .unsupported },
         forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .unsupported },
         checkMembers: @escaping @Sendable () async -> ConnectivityReport? = { nil },
-        additions: @escaping @Sendable () async -> [BackendListOverrideReport] = { [] },
+        backendListOverrides: @escaping @Sendable () async -> [BackendListOverrideReport] = { [] },
         changeBackendList: @escaping @Sendable (BackendListCommand) async -> BackendListOutcome = { _ in
             .unavailable("this node does not accept commands")
         },
@@ -96,7 +96,7 @@ package struct AdminHandlers: Sendable {
         metrics: @escaping @Sendable () async -> [MetricFamily],
         readiness: @escaping @Sendable () -> ReadinessReport,
         hostReadiness: @escaping @Sendable () -> HostReadinessReport,
-        live: @escaping @Sendable () -> Bool
+        isLive: @escaping @Sendable () -> Bool
     ) {
         self.status = status
         self.pools = pools
@@ -106,10 +106,10 @@ package struct AdminHandlers: Sendable {
         self.overview = overview
         self.timeSeries = timeSeries
         self.override = override
-        self.nodeDrain = nodeDrain
+        self.setNodeDrain = setNodeDrain
         self.forgetMember = forgetMember
         self.checkMembers = checkMembers
-        self.additions = additions
+        self.backendListOverrides = backendListOverrides
         self.changeBackendList = changeBackendList
         self.overrides = overrides
         self.removeOverrides = removeOverrides
@@ -119,6 +119,6 @@ package struct AdminHandlers: Sendable {
         self.metrics = metrics
         self.readiness = readiness
         self.hostReadiness = hostReadiness
-        self.live = live
+        self.isLive = isLive
     }
 }

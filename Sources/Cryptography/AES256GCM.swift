@@ -23,7 +23,7 @@ package enum AES256GCM {
         nonce: [UInt8],
         authenticating associatedData: [UInt8]
     ) -> [UInt8]? {
-        guard var state = begin(key: key, nonce: nonce, associatedData) else { return nil }
+        guard var state = makeContext(key: key, nonce: nonce, associatedData) else { return nil }
         return [UInt8](unsafeUninitializedCapacity: plaintext.count + tagSize) { buffer, written in
             guard let start = buffer.baseAddress else { return }
             nettle_gcm_aes256_encrypt(&state, plaintext.count, start, plaintext)
@@ -39,7 +39,9 @@ package enum AES256GCM {
         nonce: [UInt8],
         authenticating associatedData: [UInt8]
     ) -> [UInt8]? {
-        guard sealed.count >= tagSize, var state = begin(key: key, nonce: nonce, associatedData) else { return nil }
+        guard sealed.count >= tagSize, var state = makeContext(key: key, nonce: nonce, associatedData) else {
+            return nil
+        }
         let count = sealed.count - tagSize
         let plaintext = [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
             guard let start = buffer.baseAddress else { return }
@@ -51,7 +53,7 @@ package enum AES256GCM {
         return constantTimeEqual(tag, Array(sealed.suffix(tagSize))) ? plaintext : nil
     }
 
-    private static func begin(key: SymmetricKey, nonce: [UInt8], _ associatedData: [UInt8]) -> gcm_aes256_ctx? {
+    private static func makeContext(key: SymmetricKey, nonce: [UInt8], _ associatedData: [UInt8]) -> gcm_aes256_ctx? {
         guard key.bytes.count == keySize, nonce.count == nonceSize else { return nil }
         var state = gcm_aes256_ctx()
         nettle_gcm_aes256_set_key(&state, key.bytes)

@@ -38,7 +38,7 @@ package struct DERReader {
     }
 
     /// Formats an object identifier in dotted notation (section 8.19).
-    package static func dotted(_ identifier: ArraySlice<UInt8>) -> String {
+    package static func dottedOID(_ identifier: ArraySlice<UInt8>) -> String {
         var numbers: [UInt64] = []
         var number: UInt64 = 0
         for byte in identifier {

@@ -27,17 +27,17 @@ package enum SHA1 {
 /// HMAC-SHA256 (RFC 2104).
 package struct HMACSHA256: Sendable {
     /// The precomputed state after absorbing the key.
-    private let keyed: hmac_sha256_ctx
+    private let keyedState: hmac_sha256_ctx
 
     package init(key: SymmetricKey) {
         var state = hmac_sha256_ctx()
         nettle_hmac_sha256_set_key(&state, key.bytes.count, key.bytes)
-        keyed = state
+        keyedState = state
     }
 
     /// Returns the MAC of a message, ``SHA256/byteCount`` bytes long.
     package func authenticationCode(of bytes: [UInt8]) -> [UInt8] {
-        var state = keyed
+        var state = keyedState
         nettle_hmac_sha256_update(&state, bytes.count, bytes)
         return digest(of: SHA256.byteCount) { nettle_hmac_sha256_digest(&state, SHA256.byteCount, $0) }
     }

@@ -16,7 +16,7 @@ package enum VerifyingKey: Sendable, Hashable {
         case p521 = "P-521"
 
         /// Bytes of a coordinate, and of each half of a signature.
-        package var size: Int {
+        package var coordinateSize: Int {
             switch self {
             case .p256: 32
             case .p384: 48
@@ -30,7 +30,7 @@ package enum VerifyingKey: Sendable, Hashable {
         switch self {
         case .rsa(let modulus, let exponent):
             (256...1_024).contains(modulus.drop { $0 == 0 }.count) && (1...8).contains(exponent.count)
-        case .curve(let curve, let point): point.count == 2 * curve.size
+        case .curve(let curve, let point): point.count == 2 * curve.coordinateSize
         case .ed25519(let bytes): bytes.count == 32
         }
     }
@@ -61,8 +61,8 @@ package enum VerifyingKey: Sendable, Hashable {
                 signature.count
             ) != 0
         case (.curve(let curve, let point), .curve(let wanted)):
-            guard curve == wanted, signature.count == 2 * curve.size else { return false }
-            return apus_ecdsa_verify(curve.size, point, digest, digest.count, signature) != 0
+            guard curve == wanted, signature.count == 2 * curve.coordinateSize else { return false }
+            return apus_ecdsa_verify(curve.coordinateSize, point, digest, digest.count, signature) != 0
         case (.ed25519(let bytes), .ed25519):
             return signature.count == 64 && nettle_ed25519_sha512_verify(bytes, message.count, message, signature) != 0
         default: return false

@@ -3,9 +3,9 @@ import Terminal
 
 extension Demo {
     /// The polling interval.
-    private static let step = Duration.milliseconds(5)
+    private static let pollInterval = Duration.milliseconds(5)
     /// The time for which drawing is suspended at the start of a wait.
-    private static let quiet = Duration.milliseconds(500)
+    private static let redrawDelay = Duration.milliseconds(500)
 
     /// Waits for a condition while processing child output.
     ///
@@ -15,16 +15,16 @@ extension Demo {
         while true {
             if try condition() { return ContinuousClock.now - began }
             guard ContinuousClock.now - began < limit else { return nil }
-            try pump(Self.step)
+            try readChildOutput(Self.pollInterval)
             // Drawing queries all nodes and takes a few milliseconds, which would distort short measurements.
-            if ContinuousClock.now - began > Self.quiet { draw() }
+            if ContinuousClock.now - began > Self.redrawDelay { draw() }
         }
     }
 
     /// Processes child output until a deadline, redrawing if there is a screen.
-    func hold(until moment: ContinuousClock.Instant) throws {
+    func keepRunning(until moment: ContinuousClock.Instant) throws {
         repeat {
-            try pump(min(Self.step * 4, max(.zero, moment - ContinuousClock.now)))
+            try readChildOutput(min(Self.pollInterval * 4, max(.zero, moment - ContinuousClock.now)))
             draw()
         } while ContinuousClock.now < moment
     }
@@ -32,23 +32,23 @@ extension Demo {
     /// Sends a command to the load generator and returns the report that acknowledges it.
     @discardableResult
     func sendLoadCommand(_ command: LoadGeneratorCommand) throws -> LoadResults {
-        guard let load else { throw DemoError.noTraffic }
-        load.send(command)
+        guard let loadGenerator else { throw DemoError.noTraffic }
+        loadGenerator.send(command)
         var response: LoadResults?
         _ = try wait(atMost: .seconds(5)) {
-            response = load.takeResponse()
+            response = loadGenerator.takeResponse()
             return response != nil
         }
-        guard let response else { throw DemoError.hangs(load.process.name) }
+        guard let response else { throw DemoError.unresponsive(loadGenerator.process.name) }
         return response
     }
 
     /// Reads child output for a while.
     ///
     /// Throws if a child exited or the demo was interrupted.
-    private func pump(_ time: Duration) throws {
+    private func readChildOutput(_ time: Duration) throws {
         guard !Interrupt.isRequested else { throw DemoInterrupted() }
-        let reporters = backends.map(\.process) + (load.map { [$0.process] } ?? [])
+        let reporters = backends.map(\.process) + (loadGenerator.map { [$0.process] } ?? [])
         var entries = reporters.map { pollfd(fd: $0.output, events: Int16(POLLIN), revents: 0) }
         let milliseconds = Int32(clamping: Int(time / .milliseconds(1)))
         poll(&entries, nfds_t(entries.count), milliseconds)
@@ -56,18 +56,18 @@ extension Demo {
             let samples = backend.read()
             evenness?.add(samples, of: index)
         }
-        load?.read()
+        loadGenerator?.read()
         let all = reporters + (nodes + standaloneNodes).compactMap(\.process)
         if let ended = all.first(where: { $0.termination != nil }) {
             // A signal from the terminal may have reached the child first.
             guard !Interrupt.isRequested else { throw DemoInterrupted() }
-            throw DemoError.endedEarly(ended.name, log: files.log(of: ended.name))
+            throw DemoError.exitedEarly(ended.name, log: files.log(of: ended.name))
         }
     }
 
     /// Redraws the screen, throttled to a readable rate.
     func draw() {
-        guard let screen, let load, screen.isDue else { return }
+        guard let screen, let loadGenerator, screen.isDue else { return }
         let nodes = nodesInUse
         let reports = nodes.map { $0.backends() }
         let observer = nodes.first(where: \.isServing)
@@ -79,11 +79,11 @@ extension Demo {
                 observer: observer?.name ?? "-",
                 members: observer?.members() ?? [],
                 reports: reports,
-                backends: backends.map { ($0.kind, $0.latest) },
-                load: load.report
+                backends: backends.map { ($0.kind, $0.latestReport) },
+                load: loadGenerator.report
             ),
-            elapsed: .now - start,
-            story: eventLog.lines
+            elapsed: .now - startTime,
+            events: eventLog.lines
         )
     }
 }

@@ -6,9 +6,9 @@ import Terminal
 /// Runs the demo: starts its processes, plays the scenarios and shuts down in order.
 package final class Demo {
     /// Each node's percentage of the clients.
-    static let shares = [80, 15, 5]
+    static let clientShares = [80, 15, 5]
     /// The total request rate, which three of the four backends can sustain.
-    static let rate = 200
+    static let requestsPerSecond = 200
 
     let script: DemoScript
     let files: DemoFiles
@@ -19,12 +19,12 @@ package final class Demo {
     var standaloneNodes: [DemoNode] = []
     /// Whether traffic goes to the cluster instead of the standalone nodes.
     var isTargetingCluster = true
-    var load: DemoLoadGenerator?
+    var loadGenerator: DemoLoadGenerator?
     var eventLog: DemoEventLog
     var screen: DemoScreen?
     var evenness: LoadEvenness?
     var comparison: DemoComparison?
-    var start = ContinuousClock.now
+    var startTime = ContinuousClock.now
 
     /// The backends to put in the nodes' configurations.
     var backendPorts: [(kind: DemoBackendKind, port: Int)] { backends.map { ($0.kind, $0.port) } }
@@ -42,7 +42,7 @@ package final class Demo {
     /// - Throws: If no traffic flowed or a process failed.
     package static func run(seconds: Int?, clusterKey: String) throws {
         Interrupt.install()
-        try FileLimit.ensure()
+        try FileLimit.raiseIfNeeded()
         guard let directory = PrivateDirectory() else { throw DemoError.noDirectory(errno) }
         let files = DemoFiles(directory: directory.path)
         try Demo(script: DemoScript(seconds: seconds), files: files, clusterKey: clusterKey).run()
@@ -52,8 +52,8 @@ package final class Demo {
         self.script = script
         self.files = files
         keyFile = try files.write(clusterKey + "\n", to: "cluster.key")
-        nodes = (1...Self.shares.count).map { DemoNode(name: "node-\($0)", files: files) }
-        eventLog = DemoEventLog(start: .now, isPlain: true)
+        nodes = (1...Self.clientShares.count).map { DemoNode(name: "node-\($0)", files: files) }
+        eventLog = DemoEventLog(start: .now, printsImmediately: true)
     }
 
     /// Runs until the script ends or a signal arrives.
@@ -61,16 +61,16 @@ package final class Demo {
     /// Throws ``DemoError`` if no traffic flowed or a process failed.
     private func run() throws {
         do {
-            try begin()
+            try startProcesses()
             do {
-                try play()
+                try playScenarios()
             } catch is DemoInterrupted {
                 eventLog.log("interrupted: shutting down")
             }
-            try finish()
+            try shutDown()
         } catch {
             screen?.leave()
-            abandon()
+            abortProcesses()
             if error is DemoInterrupted { throw DemoError.interrupted }
             throw error
         }
@@ -78,7 +78,7 @@ package final class Demo {
 
     // MARK: Starting
 
-    private func begin() throws {
+    private func startProcesses() throws {
         Console.print("starting \(DemoBackendKind.allCases.count) backends and \(nodes.count) nodes")
         backends = try DemoBackendKind.allCases.map { kind in
             try DemoBackend(kind: kind, log: files.logFile(of: kind.rawValue))
@@ -90,22 +90,23 @@ package final class Demo {
         }
         for node in nodes { try startMember(node) }
         for node in nodes { try awaitReady(node) }
-        guard try wait(atMost: .seconds(10), until: { self.nodes.allSatisfy { self.seesAll($0) } }) != nil else {
+        guard try wait(atMost: .seconds(10), until: { self.nodes.allSatisfy { self.seesAllMembersAlive($0) } }) != nil
+        else {
             throw DemoError.notStarted("the cluster", log: nodes.map { files.log(of: $0.name) }.joined())
         }
         Console.print("cluster dashboard: \(dashboardURL)")
         let load = try DemoLoadGenerator(
-            shares: Self.shares,
+            shares: Self.clientShares,
             directory: files.directory,
             log: files.logFile(of: "load")
         )
-        self.load = load
+        self.loadGenerator = load
         try sendLoadCommand(.ports(nodes.map(\.port)))
-        start = .now
+        startTime = .now
         let isLive = Console.isTerminal
-        eventLog = DemoEventLog(start: start, isPlain: !isLive)
+        eventLog = DemoEventLog(start: startTime, printsImmediately: !isLive)
         if isLive { screen = DemoScreen() }
-        try sendLoadCommand(.rate(Self.rate))
+        try sendLoadCommand(.rate(Self.requestsPerSecond))
     }
 
     /// Starts a node that joins the running ones, and waits until it is gossiping.
@@ -124,22 +125,24 @@ package final class Demo {
     }
 
     /// Whether a node considers all members alive.
-    func seesAll(_ node: DemoNode) -> Bool {
+    func seesAllMembersAlive(_ node: DemoNode) -> Bool {
         node.members().count { $0.state == .alive } == nodes.count
     }
 
     // MARK: Playing
 
-    private func play() throws {
-        eventLog.log("clients send \(Self.rate) requests a second, \(Self.sharesText) of them to \(Self.namesText)")
-        if !script.omitted.isEmpty {
-            let titles = script.omitted.map(\.title).joined(separator: "; ")
+    private func playScenarios() throws {
+        eventLog.log(
+            "clients send \(Self.requestsPerSecond) requests a second, \(Self.sharesText) of them to \(Self.nodeNamesText)"
+        )
+        if !script.omittedScenarios.isEmpty {
+            let titles = script.omittedScenarios.map(\.title).joined(separator: "; ")
             eventLog.log("skipped because --seconds is too short: \(titles)")
         }
-        var due = start + script.lead
-        try hold(until: due)
+        var due = startTime + script.warmUp
+        try keepRunning(until: due)
         repeat {
-            for slot in script.slots {
+            for slot in script.steps {
                 due += slot.length
                 switch slot.scenario {
                 case .weight: try playWeight(until: due)
@@ -153,23 +156,23 @@ package final class Demo {
         } while script.repeats
     }
 
-    static var sharesText: String { shares.map { "\($0)" }.joined(separator: "/") + " %" }
-    private static var namesText: String { (1...shares.count).map { "node-\($0)" }.joined(separator: "/") }
+    static var sharesText: String { clientShares.map { "\($0)" }.joined(separator: "/") + " %" }
+    private static var nodeNamesText: String { (1...clientShares.count).map { "node-\($0)" }.joined(separator: "/") }
 
     // MARK: Shutdown
 
     /// Stops the load generator, the nodes and the backends in that order, so that shutdown aborts no request.
-    private func finish() throws {
+    private func shutDown() throws {
         screen?.leave()
-        let elapsed = ContinuousClock.now - start
+        let elapsed = ContinuousClock.now - startTime
         var failed: [ChildProcess] = []
         func expectEnd(_ process: ChildProcess, within limit: Duration) {
             if process.waitForExit(until: .now + limit) != .exited(0) { failed.append(process) }
         }
-        if let load {
-            load.send(.end)
-            expectEnd(load.process, within: .seconds(12))
-            load.readToEnd()
+        if let loadGenerator {
+            loadGenerator.send(.end)
+            expectEnd(loadGenerator.process, within: .seconds(12))
+            loadGenerator.readToEnd()
         }
         for node in nodes + standaloneNodes { node.process?.send(signal: SIGTERM) }
         for node in nodes + standaloneNodes {
@@ -182,29 +185,29 @@ package final class Demo {
         for backend in backends { expectEnd(backend.process, within: .seconds(5)) }
         for backend in backends { backend.readToEnd() }
         if screen != nil { for line in eventLog.lines { Console.print(line) } }
-        let report = load?.report ?? LoadResults()
+        let report = loadGenerator?.report ?? LoadResults()
         let summary = DemoSummary(
             load: report,
-            backends: backends.map { ($0.kind, $0.latest) },
+            backends: backends.map { ($0.kind, $0.latestReport) },
             comparison: comparison,
-            omitted: script.omitted,
+            omittedScenarios: script.omittedScenarios,
             elapsed: elapsed
         )
         for line in summary.lines { Console.print(line) }
         if !failed.isEmpty {
-            throw DemoError.endedBadly(failed.map(\.name), log: failed.map { files.log(of: $0.name) }.joined())
+            throw DemoError.uncleanExit(failed.map(\.name), log: failed.map { files.log(of: $0.name) }.joined())
         }
-        guard report.responseCount > report.responses[4] else { throw DemoError.noTraffic }
+        guard report.responseCount > report.responsesByStatusClass[4] else { throw DemoError.noTraffic }
     }
 
     /// Stops all processes immediately after a failure.
-    private func abandon() {
-        load?.send(.end)
-        load?.process.closeInput()
+    private func abortProcesses() {
+        loadGenerator?.send(.end)
+        loadGenerator?.process.closeInput()
         let others = (nodes + standaloneNodes).compactMap(\.process) + backends.map(\.process)
         for process in others { process.closeInput() }
         let deadline = ContinuousClock.now + .seconds(3)
-        for process in others + [load?.process].compactMap({ $0 }) { _ = process.waitForExit(until: deadline) }
+        for process in others + [loadGenerator?.process].compactMap({ $0 }) { _ = process.waitForExit(until: deadline) }
     }
 }
 

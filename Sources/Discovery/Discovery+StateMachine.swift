@@ -41,18 +41,18 @@ extension Discovery {
             var backends: [Pool.Backend] = []
             /// The backends that were last reported to the caller; nil for none.
             var reportedBackends: [Pool.Backend]?
-            var omitted: [String] = []
+            var omittedBackends: [String] = []
             /// The backends made from hosts with several addresses.
             var expansions: [Endpoint: HostExpansion] = [:]
             /// When the new backend list became incomplete because some hosts were unresolved.
-            var isPartialSince: ContinuousClock.Instant?
+            var partialSince: ContinuousClock.Instant?
             /// Whether all required lists were ever loaded.
             var wasComplete = false
             /// When a connection to a backend last failed.
-            var lastFailure: ContinuousClock.Instant?
+            var lastFailureTime: ContinuousClock.Instant?
 
             /// The pool as the data plane gets it.
-            var withBackends: Pool {
+            var resolvedPool: Pool {
                 var concrete = pool
                 (concrete.backends, concrete.sources) = (backends, [])
                 return concrete
@@ -68,17 +68,17 @@ extension Discovery {
         private(set) var lists: DiscoveredLists
         private var pools: [String: WatchedPool] = [:]
         /// The pools as they are configured, and as they were last reported.
-        private var configured: ChunkedList<Pool> = []
-        private var reported: ChunkedList<Pool> = []
+        private var configuredPools: ChunkedList<Pool> = []
+        private var reportedPools: ChunkedList<Pool> = []
         /// Indices of the pools that serve UDP.
-        private var udpPools: Set<Int> = []
+        private var udpPoolIndices: Set<Int> = []
         private var additions: [String: [BackendAddition]] = [:]
         /// The pools that use each supplied list, by list name.
-        private var suppliedPools: [String: [String]] = [:]
+        private var poolNamesBySuppliedList: [String: [String]] = [:]
         /// Pools whose backends must be composed again, because their lists may have changed.
-        private var stale: Set<String> = []
+        private var stalePoolNames: Set<String> = []
         /// Pools with changes that were not reported yet.
-        private var changed: Set<String> = []
+        private var changedPoolNames: Set<String> = []
 
         init(_ settings: Configuration.ResolverSettings = Configuration.ResolverSettings()) {
             lists = DiscoveredLists(settings)
@@ -95,36 +95,36 @@ extension Discovery.StateMachine {
     mutating func apply(_ configuration: Configuration, at now: ContinuousClock.Instant) {
         lists.apply(configuration.resolver)
         let (next, datagrams) = (configuration.pools, configuration.datagramPools)
-        let repurposed = datagrams.symmetricDifference(udpPools).filter { $0 < next.count }
-        let indices = repurposed.union(next.indices(differingFrom: configured)).sorted()
+        let repurposed = datagrams.symmetricDifference(udpPoolIndices).filter { $0 < next.count }
+        let indices = repurposed.union(next.indices(differingFrom: configuredPools)).sorted()
         let names = Set(indices.map { next[$0].name })
-        for index in indices.filter({ $0 < configured.count }) + configured.indices.dropFirst(next.count) {
-            let name = configured[index].name
-            for list in configured[index].suppliedLists {
-                suppliedPools[list]?.removeAll { $0 == name }
-                if suppliedPools[list]?.isEmpty == true { suppliedPools[list] = nil }
+        for index in indices.filter({ $0 < configuredPools.count }) + configuredPools.indices.dropFirst(next.count) {
+            let name = configuredPools[index].name
+            for list in configuredPools[index].suppliedLists {
+                poolNamesBySuppliedList[list]?.removeAll { $0 == name }
+                if poolNamesBySuppliedList[list]?.isEmpty == true { poolNamesBySuppliedList[list] = nil }
             }
             guard !names.contains(name) else { continue }
             pools[name] = nil
             setRequired(RequiredLists(), for: name, at: now)
         }
-        (configured, udpPools) = (next, datagrams)
-        reported.truncate(to: next.count)
+        (configuredPools, udpPoolIndices) = (next, datagrams)
+        reportedPools.truncate(to: next.count)
         for index in indices { watch(next[index], at: index) }
         // The caller waits for the first results and takes the backends found by then, even if incomplete.
-        for name in stale { pools[name]?.reportedBackends = nil }
+        for name in stalePoolNames { pools[name]?.reportedBackends = nil }
     }
 
     private mutating func watch(_ pool: Pool, at index: Int) {
-        for list in pool.suppliedLists { suppliedPools[list, default: []].append(pool.name) }
-        let (known, rejectsUnixSockets) = (pools[pool.name], pool.needsAddresses || udpPools.contains(index))
+        for list in pool.suppliedLists { poolNamesBySuppliedList[list, default: []].append(pool.name) }
+        let (known, rejectsUnixSockets) = (pools[pool.name], pool.needsAddresses || udpPoolIndices.contains(index))
         // An unchanged pool becomes stale only when its lists change.
-        if known?.pool != pool || known?.rejectsUnixSockets != rejectsUnixSockets { stale.insert(pool.name) }
+        if known?.pool != pool || known?.rejectsUnixSockets != rejectsUnixSockets { stalePoolNames.insert(pool.name) }
         var watched = known ?? WatchedPool(pool: pool, index: index, rejectsUnixSockets: rejectsUnixSockets)
         (watched.pool, watched.index, watched.rejectsUnixSockets) = (pool, index, rejectsUnixSockets)
         watched.additions = additions[pool.name] ?? []
         pools[pool.name] = watched
-        reported.put(watched.withBackends, at: index)
+        reportedPools.put(watched.resolvedPool, at: index)
     }
 
     /// Replaces operators' additions and removals of backends.
@@ -132,7 +132,7 @@ extension Discovery.StateMachine {
         self.additions = additions
         for (name, watched) in pools where watched.additions != additions[name] ?? [] {
             pools[name]?.additions = additions[name] ?? []
-            stale.insert(name)
+            stalePoolNames.insert(name)
         }
     }
 
@@ -141,24 +141,24 @@ extension Discovery.StateMachine {
     /// A nil value removes the list.
     mutating func supply(_ changed: [String: [BackendListEntry]?]) {
         for (name, backends) in changed {
-            lists.supplied[name] = backends
-            stale.formUnion(suppliedPools[name] ?? [])
+            lists.suppliedLists[name] = backends
+            stalePoolNames.formUnion(poolNamesBySuppliedList[name] ?? [])
         }
     }
 
     /// Returns the last applied configuration with current backends, and marks them as reported.
-    mutating func report(_ configuration: Configuration) -> Configuration {
+    mutating func markReported(_ configuration: Configuration) -> Configuration {
         var concrete = configuration
-        for name in changed { _ = report(name) }
-        concrete.pools = reported
+        for name in changedPoolNames { _ = markReported(name) }
+        concrete.pools = reportedPools
         return concrete
     }
 
     /// Returns the pools whose backends have changed; the changes count as reported from then on.
     mutating func takeChanges() -> [PoolChange] {
-        changed.sorted().compactMap { name in
+        changedPoolNames.sorted().compactMap { name in
             let before = pools[name]?.reportedBackends ?? []
-            return report(name).map { PoolChange($0, before: before) }
+            return markReported(name).map { PoolChange($0, before: before) }
         }
     }
 
@@ -178,14 +178,14 @@ extension Discovery.StateMachine {
     }
 
     /// Whether all backends are up to date and every list has a lookup result.
-    var isSettled: Bool { stale.isEmpty && lists.allHaveResults }
+    var isSettled: Bool { stalePoolNames.isEmpty && lists.allHaveResults }
 
     /// The lists that no node has loaded yet, or the names of pools that are still being composed for the first time.
-    var unread: [String] {
+    var unloadedListNames: [String] {
         let pools = pools.filter { !$0.value.wasComplete }.keys
         return Set(
             pools.flatMap { pool in
-                let lists = lists.unread(of: pool)
+                let lists = lists.unloadedListNames(of: pool)
                 return lists.isEmpty ? [pool] : lists
             }
         ).sorted()
@@ -194,14 +194,14 @@ extension Discovery.StateMachine {
     /// All pools that are watched, in the order of their names.
     var poolNames: [String] { pools.keys.sorted() }
 
-    var hasChanges: Bool { !changed.isEmpty }
+    var hasChanges: Bool { !changedPoolNames.isEmpty }
 
-    private mutating func report(_ name: String) -> Pool? {
-        changed.remove(name)
+    private mutating func markReported(_ name: String) -> Pool? {
+        changedPoolNames.remove(name)
         guard let watched = pools[name] else { return nil }
         pools[name]?.reportedBackends = watched.backends
-        reported[watched.index] = watched.withBackends
-        return watched.withBackends
+        reportedPools[watched.index] = watched.resolvedPool
+        return watched.resolvedPool
     }
 }
 
@@ -220,10 +220,10 @@ extension Discovery.StateMachine {
     /// Recomposes the pools whose lists changed.
     ///
     /// - Returns: Newly omitted backends with the reasons, by pool.
-    mutating func compose(at now: ContinuousClock.Instant) -> [String: [String]] {
+    mutating func recomposePools(at now: ContinuousClock.Instant) -> [String: [String]] {
         var news: [String: [String]] = [:]
         var waiting: Set<String> = []
-        for name in stale {
+        for name in stalePoolNames {
             guard let watched = pools[name] else { continue }
             var needs = RequiredLists()
             for source in watched.pool.sources {
@@ -239,26 +239,32 @@ extension Discovery.StateMachine {
                 additions: watched.additions,
                 lists: lists,
                 rejectsUnixSockets: watched.rejectsUnixSockets,
-                before: watched.expansions,
+                previousExpansions: watched.expansions,
                 count: watched.backends.count
             )
             pools[name]?.expansions = composed.expansions
-            (needs.hosts, needs.families) = (composed.hosts, composed.families)
+            (needs.hosts, needs.families) = (composed.requiredHosts, composed.endpointsToProbe)
             setRequired(needs, for: name, at: now)
-            if lists.unread(of: name).isEmpty, !composed.isPartial { pools[name]?.wasComplete = true }
-            let since = composed.isPartial ? watched.isPartialSince ?? now : nil
-            pools[name]?.isPartialSince = since
+            if lists.unloadedListNames(of: name).isEmpty, !composed.isPartial { pools[name]?.wasComplete = true }
+            let since = composed.isPartial ? watched.partialSince ?? now : nil
+            pools[name]?.partialSince = since
             if let since, watched.reportedBackends != nil, now - since < Self.partialGracePeriod {
                 waiting.insert(name)
                 continue
             }
-            if composed.omitted != watched.omitted, !composed.omitted.isEmpty { news[name] = composed.omitted }
-            pools[name]?.omitted = composed.omitted
+            if composed.omittedBackends != watched.omittedBackends, !composed.omittedBackends.isEmpty {
+                news[name] = composed.omittedBackends
+            }
+            pools[name]?.omittedBackends = composed.omittedBackends
             // Keep an equal array, so that it shares storage with the data plane's.
             if composed.backends != watched.backends { pools[name]?.backends = composed.backends }
-            if composed.backends == watched.reportedBackends { changed.remove(name) } else { changed.insert(name) }
+            if composed.backends == watched.reportedBackends {
+                changedPoolNames.remove(name)
+            } else {
+                changedPoolNames.insert(name)
+            }
         }
-        stale = waiting
+        stalePoolNames = waiting
         return news
     }
 
@@ -266,24 +272,26 @@ extension Discovery.StateMachine {
         lists.hosts.setRequired(needs.hosts, for: pool, at: now)
         lists.services.setRequired(needs.services, for: pool, at: now)
         lists.files.setRequired(needs.files, for: pool, at: now)
-        lists.remote.setRequired(needs.remote, for: pool, at: now)
-        lists.families.setRequired(needs.families, for: pool, at: now)
+        lists.urlLists.setRequired(needs.remote, for: pool, at: now)
+        lists.addressFamilies.setRequired(needs.families, for: pool, at: now)
     }
 
     /// The lookups to begin now, at most `limit` of each kind.
-    mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Lookup] {
-        let families = lists.families.begin(at: now, limit: limit).map { endpoint -> Lookup in
+    mutating func takeDueLookups(at now: ContinuousClock.Instant, limit: Int) -> [Lookup] {
+        let families = lists.addressFamilies.takeDueKeys(at: now, limit: limit).map { endpoint -> Lookup in
             guard case .host(let host, _) = endpoint else { return .family(endpoint, []) }
             return .family(endpoint, lists.hosts[host]?.cached.values ?? [])
         }
-        return lists.hosts.begin(at: now, limit: limit).map(Lookup.host)
-            + lists.services.begin(at: now, limit: limit).map(Lookup.service)
-            + lists.remote.begin(at: now, limit: limit).map(Lookup.remote)
+        return lists.hosts.takeDueKeys(at: now, limit: limit).map(Lookup.host)
+            + lists.services.takeDueKeys(at: now, limit: limit).map(Lookup.service)
+            + lists.urlLists.takeDueKeys(at: now, limit: limit).map(Lookup.remote)
             + families
     }
 
     /// The files to check for changes now.
-    mutating func beginFiles(at now: ContinuousClock.Instant) -> [String] { lists.files.begin(at: now, limit: .max) }
+    mutating func takeDueFiles(at now: ContinuousClock.Instant) -> [String] {
+        lists.files.takeDueKeys(at: now, limit: .max)
+    }
 
     /// Records a lookup result.
     ///
@@ -309,7 +317,7 @@ extension Discovery.StateMachine {
             pools = lists.files[path]?.pools
         case .remote(let listKey, let result, let interval, let fromPeers):
             let bounds = min(.seconds(1), interval)...interval
-            outcome = lists.remote.receive(
+            outcome = lists.urlLists.receive(
                 result,
                 or: fromPeers,
                 for: listKey,
@@ -317,39 +325,42 @@ extension Discovery.StateMachine {
                 jitter: jitter,
                 interval: bounds
             )
-            pools = lists.remote[listKey]?.pools
+            pools = lists.urlLists[listKey]?.pools
         case .family(let endpoint, let result):
             // Unreachable hosts are reported by health checks, not here.
-            stale.formUnion(lists.families.receive(result, for: endpoint, at: now, jitter: jitter).pools)
+            stalePoolNames.formUnion(
+                lists.addressFamilies.receive(result, for: endpoint, at: now, jitter: jitter).pools
+            )
             return nil
         }
-        stale.formUnion(outcome.pools)
+        stalePoolNames.formUnion(outcome.pools)
         return outcome.event.map { ($0, pools ?? []) }
     }
 
     /// Refetches URL lists immediately, because a reload changed their settings.
     mutating func refreshSoon(_ listKeys: [RemoteListKey], at now: ContinuousClock.Instant) {
-        for listKey in listKeys { lists.remote.refreshSoon(listKey, at: now) }
+        for listKey in listKeys { lists.urlLists.refreshSoon(listKey, at: now) }
     }
 
     /// A connection to a backend has failed: looks up its name again soon, since it may have moved.
     ///
     /// `backend` is nil when no address of a backend was found: then lists without any entry are looked up again.
     mutating func connectionFailed(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
-        guard let watched = pools[name], watched.lastFailure.map({ now - $0 >= Self.minFailureInterval }) ?? true else {
+        guard let watched = pools[name], watched.lastFailureTime.map({ now - $0 >= Self.minFailureInterval }) ?? true
+        else {
             return
         }
         guard let backend else {
-            pools[name]?.lastFailure = now
+            pools[name]?.lastFailureTime = now
             lists.hosts.refreshEmptySoon(of: name, at: now)
             lists.services.refreshEmptySoon(of: name, at: now)
             return
         }
         guard case .host(let host, let port)? = watched.backends.first(where: { $0.name == backend })?.address
         else { return }
-        pools[name]?.lastFailure = now
+        pools[name]?.lastFailureTime = now
         lists.hosts.refreshSoon(host.lowercased(), at: now)
-        lists.families.refreshSoon(.host(host.lowercased(), port: port), at: now)
+        lists.addressFamilies.refreshSoon(.host(host.lowercased(), port: port), at: now)
         for source in watched.pool.sources {
             if case .srvRecords(let service) = source.kind { lists.services.refreshSoon(service.lowercased(), at: now) }
         }

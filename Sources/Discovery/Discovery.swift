@@ -21,13 +21,13 @@ package final class Discovery: Sendable {
     private static let maxLoggedBackends = 10
 
     private let lookup: any NameLookup
-    private let files = BackendFileWatcher()
-    private let remote: RemoteListFetcher
+    private let fileWatcher = BackendFileWatcher()
+    private let listFetcher: RemoteListFetcher
     private let logger: Logger
     /// How long startup or reload waits for first results, so that an unresponsive DNS server cannot block it.
     private let initialLookupTimeout: Duration
     let state = Mutex(StateMachine())
-    private let members = Mutex<PeerListQueries?>(nil)
+    private let peerQueries = Mutex<PeerListQueries?>(nil)
     /// The randomly seeded state of ``jitter``.
     private let jitterState = Atomic<UInt64>(.random(in: 0 ... .max))
 
@@ -45,19 +45,19 @@ package final class Discovery: Sendable {
         initialLookupTimeout: Duration = .seconds(3)
     ) {
         self.lookup = lookup
-        remote = RemoteListFetcher(fetching: fetch)
+        listFetcher = RemoteListFetcher(fetching: fetch)
         self.logger = logger
         self.initialLookupTimeout = initialLookupTimeout
     }
 
     /// Applies a configuration without waiting for lookups, and returns it with the backends known so far.
-    package func unresolved(_ configuration: Configuration) -> Configuration {
+    package func applyWithoutLookups(_ configuration: Configuration) -> Configuration {
         // Lookups may begin from now on.
-        _ = remote.apply(configuration)
+        _ = listFetcher.apply(configuration)
         return state.withLock { state in
             state.apply(configuration, at: .now)
-            _ = state.compose(at: .now)
-            return state.report(configuration)
+            _ = state.recomposePools(at: .now)
+            return state.markReported(configuration)
         }
     }
 
@@ -67,18 +67,18 @@ package final class Discovery: Sendable {
     /// - Returns: The configuration with current backends. Slow lookups are reported as changes later.
     package func apply(_ configuration: Configuration) async -> Configuration {
         lookup.apply(configuration.resolver)
-        let changed = remote.apply(configuration)
+        let changed = listFetcher.apply(configuration)
         state.withLock { state in
             state.apply(configuration, at: .now)
             state.refreshSoon(changed, at: .now)
         }
-        files.keep(configuration.backendFiles)
+        fileWatcher.retainOnly(configuration.backendFiles)
         let end = ContinuousClock.now + initialLookupTimeout
         repeat {
-            advance()
+            runDueLookups()
             if state.withLock({ $0.isSettled }) || .now >= end { break }
         } while (try? await Task.sleep(for: .milliseconds(5))) != nil
-        return state.withLock { $0.report(configuration) }
+        return state.withLock { $0.markReported(configuration) }
     }
 
     /// Replaces operators' additions and removals of backends, by pool.
@@ -86,7 +86,7 @@ package final class Discovery: Sendable {
     /// ``takeChanges()`` includes them from then on.
     package func apply(_ additions: [String: [BackendAddition]]) {
         state.withLock { $0.apply(additions) }
-        advance()
+        runDueLookups()
     }
 
     /// Replaces externally supplied backend lists by name; a nil value removes the list.
@@ -94,11 +94,11 @@ package final class Discovery: Sendable {
     /// The cost is proportional to their length. ``takeChanges()`` includes them from then on.
     package func supply(_ lists: [String: [BackendListEntry]?]) {
         state.withLock { $0.supply(lists) }
-        advance()
+        runDueLookups()
     }
 
     /// Sets the functions that query other cluster members when a lookup fails.
-    package func apply(_ members: PeerListQueries) { self.members.withLock { $0 = members } }
+    package func apply(_ peerQueries: PeerListQueries) { self.peerQueries.withLock { $0 = peerQueries } }
 
     /// The addresses of a host that a pool needs, for other nodes; nil when they are not known.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
@@ -114,8 +114,8 @@ package final class Discovery: Sendable {
     ///
     /// Nil if unknown.
     package func backends(at matches: (RemoteListKey) -> Bool) -> AgedList<BackendListEntry>? {
-        guard let listKey = remote.listKeys.first(where: matches) else { return nil }
-        return state.withLock { $0.lists.remote[listKey]?.cached.aged(at: .now) }
+        guard let listKey = listFetcher.listKeys.first(where: matches) else { return nil }
+        return state.withLock { $0.lists.urlLists[listKey]?.cached.aged(at: .now) }
     }
 
     /// A pool's backends without operator overrides, or nil for an unknown pool.
@@ -129,7 +129,7 @@ package final class Discovery: Sendable {
     package func run(onChange changed: @escaping @Sendable () async -> Void) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
-                while (try? await Task.sleep(for: self.interval)) != nil { self.advance() }
+                while (try? await Task.sleep(for: self.interval)) != nil { self.runDueLookups() }
             }
             group.addTask {
                 while (try? await Task.sleep(for: Self.changeInterval)) != nil {
@@ -157,26 +157,27 @@ package final class Discovery: Sendable {
     /// Reports a failed connection to a backend, whose name is then looked up again soon.
     ///
     /// `backend` is nil when no address of a backend was found: then names without any address are looked up again.
-    package func failedToConnect(pool: String, backend: String?) {
+    package func recordConnectFailure(pool: String, backend: String?) {
         state.withLock { $0.connectionFailed(pool: pool, backend: backend, at: .now) }
     }
 
     /// The names of lists that pools need and that neither this node nor another has ever read; nil when pools need no list.
-    package var unreadLists: [String]? { state.withLock { $0.lists.areEmpty ? nil : $0.unread } }
+    package var unloadedListNames: [String]? { state.withLock { $0.lists.areEmpty ? nil : $0.unloadedListNames } }
 
     /// The state of all lists that pools' backends are made from.
-    package var report: [DiscoverySourceStatus] { state.withLock { $0.report(at: .now) } }
+    package var sourceStatuses: [DiscoverySourceStatus] { state.withLock { $0.sourceStatuses(at: .now) } }
 
     // MARK: Lookups
 
     private var interval: Duration { state.withLock { $0.lists.areEmpty } ? Self.idleInterval : Self.interval }
 
     /// Updates the pools' backends from the known lists, and begins the lookups that are due.
-    private func advance() {
+    private func runDueLookups() {
         let (omitted, requests, paths) = state.withLock { state in
             let now = ContinuousClock.now
             return (
-                state.compose(at: now), state.begin(at: now, limit: Self.maxLookupsPerTick), state.beginFiles(at: now)
+                state.recomposePools(at: now), state.takeDueLookups(at: now, limit: Self.maxLookupsPerTick),
+                state.takeDueFiles(at: now)
             )
         }
         for (pool, backends) in omitted {
@@ -184,13 +185,13 @@ package final class Discovery: Sendable {
             logger.error("backends omitted from pool", metadata: ["pool": "\(pool)", "backends": "\(names)"])
         }
         for request in requests { Task { receive(await perform(to: request)) } }
-        files.check(at: paths) { path, result in self.receive(.file(path, result)) }
+        fileWatcher.check(at: paths) { path, result in self.receive(.file(path, result)) }
     }
 
     private func perform(to request: StateMachine.Lookup) async -> StateMachine.Completion {
         switch request {
         case .host(let name):
-            let isNew = state.withLock { $0.lists.hosts[name]?.cached.wasRead != true }
+            let isNew = state.withLock { $0.lists.hosts[name]?.cached.wasLoaded != true }
             let (result, fromPeers) = await lookUpWithPeerFallback(isNew: isNew) { [lookup] in
                 await lookup.addresses(of: name)
             } or: {
@@ -198,7 +199,7 @@ package final class Discovery: Sendable {
             }
             return .host(name, result, fromPeers: fromPeers)
         case .service(let name):
-            let isNew = state.withLock { $0.lists.services[name]?.cached.wasRead != true }
+            let isNew = state.withLock { $0.lists.services[name]?.cached.wasLoaded != true }
             let (result, fromPeers) = await lookUpWithPeerFallback(isNew: isNew) { [lookup] in
                 await lookup.services(of: name)
             } or: {
@@ -206,9 +207,9 @@ package final class Discovery: Sendable {
             }
             return .service(name, result, fromPeers: fromPeers)
         case .remote(let listKey):
-            let (result, interval) = await remote.refresh(at: listKey)
+            let (result, interval) = await listFetcher.refresh(at: listKey)
             guard case .failed = result else { return .remote(listKey, result, interval: interval) }
-            let fromPeers = await members.withLock { $0 }?.backends(listKey)
+            let fromPeers = await peerQueries.withLock { $0 }?.backends(listKey)
             return .remote(listKey, result, interval: interval, fromPeers: fromPeers)
         case .family(let endpoint, let addresses):
             return .family(endpoint, await AddressFamilyProbe.probe(endpoint, addresses))
@@ -223,18 +224,18 @@ package final class Discovery: Sendable {
         _ query: @escaping @Sendable () async -> DiscoveryResult<Value>,
         or queryPeers: @escaping @Sendable (PeerListQueries) async -> AgedList<Value>?
     ) async -> (DiscoveryResult<Value>, AgedList<Value>?) {
-        let members = members.withLock { $0 }
+        let peerQueries = peerQueries.withLock { $0 }
         @Sendable func both() async -> (DiscoveryResult<Value>, AgedList<Value>?) {
             let result = await query()
-            guard case .failed = result, let members else { return (result, nil) }
-            return (result, await queryPeers(members))
+            guard case .failed = result, let peerQueries else { return (result, nil) }
+            return (result, await queryPeers(peerQueries))
         }
-        guard isNew, let members else { return await both() }
+        guard isNew, let peerQueries else { return await both() }
         let (answers, first) = AsyncStream.makeStream(of: (DiscoveryResult<Value>, AgedList<Value>?).self)
         Task { first.yield(await both()) }
         let others = Task {
             while (try? await Task.sleep(for: Self.peerQueryDelay)) != nil {
-                guard let fromPeers = await queryPeers(members) else { continue }
+                guard let fromPeers = await queryPeers(peerQueries) else { continue }
                 first.yield((.failed(reason: "no name server has answered yet"), fromPeers))
                 return
             }

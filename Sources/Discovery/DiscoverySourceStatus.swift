@@ -29,23 +29,23 @@ package struct DiscoverySourceStatus: Sendable, Equatable {
     /// The time since a lookup last returned the list, or nil if none has.
     package var age: Duration?
     /// The number of lookups that returned no list.
-    package var failures: Int
+    package var failureCount: Int
     /// The reason why the last lookup returned no list, if so.
     package var error: String?
 }
 
 extension Discovery.StateMachine {
     /// The states of all lists that pools need, sorted by pool.
-    func report(at now: ContinuousClock.Instant) -> [DiscoverySourceStatus] {
+    func sourceStatuses(at now: ContinuousClock.Instant) -> [DiscoverySourceStatus] {
         poolNames.flatMap { pool in
-            reports(.file, lists.files, of: pool, at: now) { $0 }
-                + reports(.url, lists.remote, of: pool, at: now, named: \.name)
-                + reports(.srv, lists.services, of: pool, at: now) { $0 }
-                + reports(.host, lists.hosts, of: pool, at: now) { $0 }
+            statuses(.file, lists.files, of: pool, at: now) { $0 }
+                + statuses(.url, lists.urlLists, of: pool, at: now, named: \.name)
+                + statuses(.srv, lists.services, of: pool, at: now) { $0 }
+                + statuses(.host, lists.hosts, of: pool, at: now) { $0 }
         }
     }
 
-    private func reports<Key, Value>(
+    private func statuses<Key, Value>(
         _ kind: DiscoverySourceStatus.Kind,
         _ lists: WatchedLists<Key, Value>,
         of pool: String,
@@ -70,7 +70,7 @@ extension Discovery.StateMachine {
                 state: state,
                 count: held.values.count,
                 age: held.confirmedAt.map { now - $0 },
-                failures: list.failures,
+                failureCount: list.failureCount,
                 error: held.problem?.reason
             )
         }

@@ -40,8 +40,8 @@ package enum FlushMode: Sendable {
 /// The result of one step of an encoder.
 package struct EncodingProgress: Equatable, Sendable {
     /// The number of input bytes consumed.
-    package var read: Int
+    package var bytesRead: Int
     /// The number of output bytes written.
-    package var written: Int
+    package var bytesWritten: Int
     package var isDone: Bool
 }

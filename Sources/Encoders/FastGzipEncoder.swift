@@ -6,7 +6,7 @@ package import HTTPWire
 /// It matches the ratio of zlib's fastest level in a third of the time.
 package final class FastGzipEncoder: BodyEncoder {
     private let stream: UnsafeMutablePointer<isal_zstream>
-    private let memory: UnsafeMutablePointer<UInt8>
+    private let levelBuffer: UnsafeMutablePointer<UInt8>
 
     package let memorySize = MemoryLayout<isal_zstream>.size + cisal_level_memory
 
@@ -14,16 +14,16 @@ package final class FastGzipEncoder: BodyEncoder {
 
     package init() {
         self.stream = .allocate(capacity: 1)
-        self.memory = .allocate(capacity: cisal_level_memory)
+        self.levelBuffer = .allocate(capacity: cisal_level_memory)
         isal_deflate_init(self.stream)
         self.stream.pointee.gzip_flag = UInt16(IGZIP_GZIP)
         self.stream.pointee.level = 1
-        self.stream.pointee.level_buf = self.memory
+        self.stream.pointee.level_buf = self.levelBuffer
         self.stream.pointee.level_buf_size = UInt32(cisal_level_memory)
     }
 
     deinit {
-        self.memory.deallocate()
+        self.levelBuffer.deallocate()
         self.stream.deallocate()
     }
 
@@ -55,6 +55,10 @@ package final class FastGzipEncoder: BodyEncoder {
         // When the output is full, there may be more to write.
         let isDone =
             mode == .end ? self.stream.pointee.internal_state.state == ZSTATE_END : left == 0 && room > 0
-        return EncodingProgress(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
+        return EncodingProgress(
+            bytesRead: input.count - Int(left),
+            bytesWritten: output.count - Int(room),
+            isDone: isDone
+        )
     }
 }

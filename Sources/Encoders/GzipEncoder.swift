@@ -68,6 +68,10 @@ package final class GzipEncoder: BodyEncoder {
         self.stream.pointee.next_out = nil
         // When the output is full, there may be more to write.
         let isDone = mode == .end ? result == Z_STREAM_END : left == 0 && room > 0
-        return EncodingProgress(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
+        return EncodingProgress(
+            bytesRead: input.count - Int(left),
+            bytesWritten: output.count - Int(room),
+            isDone: isDone
+        )
     }
 }

@@ -52,6 +52,6 @@ package final class ZstdEncoder: BodyEncoder {
             }
         let left = ZSTD_compressStream2(self.context, &target, &source, directive)
         let isDone = source.pos == source.size && (mode == .more || left == 0)
-        return EncodingProgress(read: source.pos, written: target.pos, isDone: isDone)
+        return EncodingProgress(bytesRead: source.pos, bytesWritten: target.pos, isDone: isDone)
     }
 }

@@ -54,7 +54,7 @@ struct FileResponseHead {
         case .rangeNotSatisfiable: head += "Content-Length: 0\r\nContent-Range: bytes */\(self.metadata.size)\r\n".utf8
         }
         head += "Last-Modified: ".utf8
-        head += WallClock.httpDate(self.metadata.modified).utf8
+        head += WallClock.httpDate(self.metadata.modificationTime).utf8
         head += "\r\nETag: ".utf8
         head += self.metadata.etag
         head += "\r\nAccept-Ranges: bytes\r\n".utf8

@@ -7,7 +7,7 @@ enum HTTPDate {
     private static let formats = ["%a, %d %b %Y %H:%M:%S GMT", "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"]
 
     /// Parses a date to Unix seconds; nil if invalid.
-    static func seconds(_ text: [UInt8]) -> Int? {
+    static func parseUnixSeconds(_ text: [UInt8]) -> Int? {
         guard !text.isEmpty, !text.contains(0) else { return nil }
         let text = String(decoding: text, as: UTF8.self)
         return self.formats.lazy.compactMap { format -> Int? in

@@ -62,12 +62,12 @@ struct FilePreconditions {
     func evaluate(on file: StaticFileMetadata) -> Outcome {
         if !self.ifMatch.isEmpty {
             guard Self.containsETag(self.ifMatch, file.etag, allowsWeak: false) else { return .preconditionFailed }
-        } else if let date = HTTPDate.seconds(self.ifUnmodifiedSince), file.modified > date {
+        } else if let date = HTTPDate.parseUnixSeconds(self.ifUnmodifiedSince), file.modificationTime > date {
             return .preconditionFailed
         }
         if !self.ifNoneMatch.isEmpty {
             if Self.containsETag(self.ifNoneMatch, file.etag, allowsWeak: true) { return .notModified }
-        } else if let date = HTTPDate.seconds(self.ifModifiedSince), file.modified <= date {
+        } else if let date = HTTPDate.parseUnixSeconds(self.ifModifiedSince), file.modificationTime <= date {
             return .notModified
         }
         return self.appliesRange(file) ? Self.parseRange(self.range, of: file.size) : .whole
@@ -77,7 +77,7 @@ struct FilePreconditions {
     private func appliesRange(_ file: StaticFileMetadata) -> Bool {
         guard !self.range.isEmpty else { return false }
         guard !self.ifRange.isEmpty else { return true }
-        return self.ifRange == file.etag || HTTPDate.seconds(self.ifRange) == file.modified
+        return self.ifRange == file.etag || HTTPDate.parseUnixSeconds(self.ifRange) == file.modificationTime
     }
 
     /// Whether a list of ETags matches `etag`.
@@ -129,13 +129,13 @@ extension Int {
 struct StaticFileMetadata {
     let size: Int
     /// The modification time in Unix seconds.
-    let modified: Int
+    let modificationTime: Int
     /// The ETag in nginx's format, so that it is the same on all nodes and after a migration from nginx.
     let etag: [UInt8]
 
-    init(size: Int, modified: Int) {
+    init(size: Int, modificationTime: Int) {
         self.size = size
-        self.modified = modified
-        self.etag = Array("\"\(String(modified, radix: 16))-\(String(size, radix: 16))\"".utf8)
+        self.modificationTime = modificationTime
+        self.etag = Array("\"\(String(modificationTime, radix: 16))-\(String(size, radix: 16))\"".utf8)
     }
 }

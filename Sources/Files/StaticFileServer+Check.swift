@@ -3,7 +3,7 @@ import Glibc
 
 extension StaticFileServer {
     /// The directories that the packaged systemd units hide (`ProtectHome=` in systemd.exec(5)).
-    private static let hidden = ["/home", "/root", "/run/user"]
+    private static let protectedHomeDirectories = ["/home", "/root", "/run/user"]
 
     /// Validates a configured directory and returns its problems, if any.
     ///
@@ -22,7 +22,8 @@ extension StaticFileServer {
         }
         // Even if `apus check` can read it as the service user, the systemd units may hide it.
         let isService = geteuid() != getuid()
-        guard isService, self.hidden.contains(where: { path == $0 || path.hasPrefix("\($0)/") }) else { return [] }
+        guard isService, self.protectedHomeDirectories.contains(where: { path == $0 || path.hasPrefix("\($0)/") })
+        else { return [] }
         let remedy = "move it, for example to /srv, or set ProtectHome=read-only with systemctl edit apus@.service"
         return [FileProblem("\(path): hidden from the service by its systemd unit; \(remedy)", isWarning: true)]
     }

@@ -29,32 +29,32 @@ package final class StaticFileServer: Sendable {
     /// The largest body that is read at once.
     ///
     /// Larger ones are streamed at the client's pace.
-    private static let bufferedSizeMax = 16_384
+    private static let maxBufferedSize = 16_384
     private static let slash = UInt8(ascii: "/")
     private static let wellKnown = Array(".well-known".utf8)
 
-    private let path: String
+    private let rootPath: String
     private let candidates: [CandidatePath]
-    private let index: [[UInt8]]
-    private let codings: [ContentCoding]
-    private let showsHidden: Bool
-    private let types: MediaTypes
+    private let indexFileNames: [[UInt8]]
+    private let precompressedCodings: [ContentCoding]
+    private let servesDotfiles: Bool
+    private let mediaTypes: MediaTypes
 
     package init(_ files: Route.Files) {
-        self.path = files.directory
+        self.rootPath = files.directory
         self.candidates = files.tryPaths.map { CandidatePath($0) }
-        self.index = files.index.map { Array($0.utf8) }
-        self.codings = files.isPrecompressed ? [.zstd, .gzip] : []
-        self.showsHidden = files.servesDotfiles
-        self.types = MediaTypes(and: files.types)
+        self.indexFileNames = files.index.map { Array($0.utf8) }
+        self.precompressedCodings = files.isPrecompressed ? [.zstd, .gzip] : []
+        self.servesDotfiles = files.servesDotfiles
+        self.mediaTypes = MediaTypes(and: files.types)
     }
 
     /// Looks up the requested file.
     ///
     /// Unless `mayBlock` is set, this may throw ``StaticFileError/wouldBlock``.
     package func response(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FileResponse {
-        guard self.showsHidden || !Self.isHidden(request.path), !request.path.contains(0) else { throw .missing }
-        let directory = try DirectoryHandle(self.path, mayBlock: mayBlock)
+        guard self.servesDotfiles || !Self.isHidden(request.path), !request.path.contains(0) else { throw .missing }
+        let directory = try DirectoryHandle(self.rootPath, mayBlock: mayBlock)
         var last: [UInt8]?
         for candidate in self.candidates {
             let path = candidate.path(for: request.path)
@@ -64,7 +64,7 @@ package final class StaticFileServer: Sendable {
                 if let found = try self.find(path, request, below: directory, mayBlock: mayBlock) { return found }
                 continue
             }
-            for name in self.index {
+            for name in self.indexFileNames {
                 guard let found = try self.find(path + name, request, below: directory, mayBlock: mayBlock) else {
                     continue
                 }
@@ -83,15 +83,17 @@ package final class StaticFileServer: Sendable {
         mayBlock: Bool
     ) throws(StaticFileError) -> FileResponse? {
         let path = Array(path.drop { $0 == Self.slash })
-        var codings = self.codings
-        while !codings.isEmpty,
-            let coding = request.acceptEncoding.withUnsafeBytes({ ContentCoding.preferred(by: $0, among: codings) })
+        var precompressedCodings = self.precompressedCodings
+        while !precompressedCodings.isEmpty,
+            let coding = request.acceptEncoding.withUnsafeBytes({
+                ContentCoding.preferred(by: $0, among: precompressedCodings)
+            })
         {
             let suffix: String = coding == .gzip ? ".gz" : ".zst"
             if let file = try Self.open(path + suffix.utf8, below: directory, mayBlock: mayBlock) {
                 return try self.response(request, with: file, path, coding, mayBlock: mayBlock)
             }
-            codings.removeAll { $0 == coding }
+            precompressedCodings.removeAll { $0 == coding }
         }
         return try Self.open(path, below: directory, mayBlock: mayBlock).map { file throws(StaticFileError) in
             try self.response(request, with: file, path, nil, mayBlock: mayBlock)
@@ -117,13 +119,13 @@ package final class StaticFileServer: Sendable {
         _ coding: ContentCoding?,
         mayBlock: Bool
     ) throws(StaticFileError) -> FileResponse {
-        let metadata = StaticFileMetadata(size: file.size, modified: file.modified)
+        let metadata = StaticFileMetadata(size: file.size, modificationTime: file.modificationTime)
         let verdict = request.conditions?.evaluate(on: metadata) ?? .whole
         let head = FileResponseHead(
             metadata,
-            type: self.types.type(of: path),
+            type: self.mediaTypes.type(of: path),
             coding: coding,
-            variesByEncoding: !self.codings.isEmpty
+            variesByEncoding: !self.precompressedCodings.isEmpty
         )
         .serialized(for: verdict)
         let part: Range<Int> =
@@ -132,7 +134,7 @@ package final class StaticFileServer: Sendable {
             case .partial(let part): part
             case .notModified, .preconditionFailed, .rangeNotSatisfiable: 0..<0
             }
-        guard request.isStreamed || (!request.isHead && part.count > Self.bufferedSizeMax) else {
+        guard request.isStreamed || (!request.isHead && part.count > Self.maxBufferedSize) else {
             let body = request.isHead ? [] : try Self.read(part, of: file, mayBlock: mayBlock)
             return .buffered(status: FileResponseHead.status(of: verdict), head: head, body: body)
         }

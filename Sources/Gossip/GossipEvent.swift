@@ -51,9 +51,9 @@ package enum GossipEvent: Sendable {
     /// A nil value clears it.
     case setOverride(BackendOverride.Subject, value: UInt32?, expiry: UInt64?)
     /// Overrides that this node saved before its restart, to be shared with the cluster again.
-    case restored([BackendOverride])
+    case restoreOverrides([BackendOverride])
     /// An operator permanently removed a member that is dead or has left.
-    case forget(String)
+    case forgetMember(String)
     /// An operator requested a connectivity check between all members.
     case surveyConnectivity
     /// A local DNS lookup failed, so other members should be queried.
@@ -91,11 +91,11 @@ package enum GossipEffect: Sendable, Equatable {
     /// Save these overrides to disk.
     ///
     /// The list is complete and includes tombstones.
-    case persist([BackendOverride])
+    case persistOverrides([BackendOverride])
     /// The cluster's state was fetched from a member for the first time.
     case joined
     /// No other node was found at any seed; the machine keeps looking.
-    case alone
+    case noPeersFound
     /// Another live node has this node's name and the same or a later epoch.
     ///
     /// One of them needs a different name or epoch, and an operator must be notified.
@@ -106,7 +106,7 @@ package enum GossipEffect: Sendable, Equatable {
     /// Peers ignore this machine's packets, so start a new one with a higher epoch.
     case staleEpoch(by: MemberIdentity)
     /// The result of ``GossipEvent/surveyConnectivity``.
-    case surveyed(ConnectivitySurveyResult)
+    case surveyCompleted(ConnectivitySurveyResult)
     /// The result of ``GossipEvent/resolveName(_:)``, or nil if no member could resolve the name.
     case resolved(PeerLookupResult.Question, PeerLookupResult?)
     /// Another member announces the hash of its certificates.

@@ -20,14 +20,14 @@ package struct GossipMachine: Sendable {
         case left
     }
 
-    let local: MemberIdentity
+    let localIdentity: MemberIdentity
     let localHash: UInt64
     let settings: GossipSettings
     var random: SeededGenerator
     /// The monotonic time.
     var time = Duration.zero
     /// The wall clock, in milliseconds since 1970.
-    var wall: UInt64 = 0
+    var wallMilliseconds: UInt64 = 0
     var lifecycle = Lifecycle.idle
     var startedAt = Duration.zero
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
@@ -43,8 +43,8 @@ package struct GossipMachine: Sendable {
 
     var table: MemberTable
     var localHealth: LocalHealth
-    var roundTrips: RTTEstimator
-    var order = ProbeOrder()
+    var rttEstimator: RTTEstimator
+    var probeOrder = ProbeOrder()
     var probes: [Probe] = []
     var relayedProbes: [RelayedProbe] = []
     var suspicions: [Suspicion] = []
@@ -65,22 +65,22 @@ package struct GossipMachine: Sendable {
     /// The last ping to a seed, to find out which of them is the node itself.
     var seedPing: (sequence: UInt64, address: PeerAddress)?
     var exchanges = PendingExchanges()
-    var digestWatch = AntiEntropyScheduler()
+    var antiEntropy = AntiEntropyScheduler()
     /// The connectivity checks between members.
-    var paths = ConnectivityState()
+    var connectivity = ConnectivityState()
     /// DNS lookups delegated to peers after failing locally.
-    var names = PeerResolver()
+    var peerResolver = PeerResolver()
     /// The hash of this node's certificates; nil when it shares none.
     var certificateDigest: UInt64?
     /// The changes made by the merge in progress; nil when there is none.
-    var merged: MergedChanges?
+    var mergedChanges: MergedChanges?
     var links = LinkMonitor()
 
     var timers = GossipTimers()
     var logLimiter = GossipLogLimiter()
-    var broadcasts = EventRateLimiter(burst: 32, perSecond: 20)
-    var introductions = EventRateLimiter(burst: 16, perSecond: 20)
-    var sendFailures = EventRateLimiter(burst: 2, perSecond: 2)
+    var broadcastLimiter = EventRateLimiter(burst: 32, perSecond: 20)
+    var introductionLimiter = EventRateLimiter(burst: 16, perSecond: 20)
+    var sendFailureLimiter = EventRateLimiter(burst: 2, perSecond: 2)
 
     var effects: [GossipEffect] = []
     var isViewStale = true
@@ -90,22 +90,31 @@ package struct GossipMachine: Sendable {
     ///
     /// The first event must be ``GossipEvent/start(seeds:)``.
     package init(
-        local: MemberIdentity,
+        localIdentity: MemberIdentity,
         address: PeerAddress,
         metadata: MemberMetadata,
         settings: GossipSettings = GossipSettings(),
         seed: UInt64
     ) {
-        self.local = local
+        self.localIdentity = localIdentity
         self.settings = settings
-        localHash = HashMixer.hash(local.name)
+        localHash = HashMixer.hash(localIdentity.name)
         random = SeededGenerator(seed: seed)
         lastSequence = random.next() &>> 24
-        let record = MemberRecord(identity: local, incarnation: 0, state: .alive, address: address, metadata: metadata)
-        table = MemberTable(local: record, versions: settings.versions)
-        localHealth = LocalHealth(max: settings.localHealthMax)
-        roundTrips = RTTEstimator(range: settings.probeTimeout)
-        overrides = OverrideStore(max: settings.overridesMax, retention: settings.tombstoneRetention.wholeMilliseconds)
+        let record = MemberRecord(
+            identity: localIdentity,
+            incarnation: 0,
+            state: .alive,
+            address: address,
+            metadata: metadata
+        )
+        table = MemberTable(local: record, ipVersions: settings.ipVersions)
+        localHealth = LocalHealth(maxMultiplier: settings.maxLocalHealth)
+        rttEstimator = RTTEstimator(range: settings.probeTimeout)
+        overrides = OverrideStore(
+            maxCount: settings.maxOverrides,
+            retention: settings.tombstoneRetention.wholeMilliseconds
+        )
         seeds = SeedList(localAddress: address)
     }
 
@@ -115,7 +124,7 @@ package struct GossipMachine: Sendable {
     package mutating func step(now: GossipTime, event: GossipEvent) -> [GossipEffect] {
         advance(to: now)
         handle(event)
-        return finish()
+        return finishStep()
     }
 
     /// Responds to a TCP request, such as a ping or another member's full state, which is merged.
@@ -132,12 +141,12 @@ package struct GossipMachine: Sendable {
         now: GossipTime,
         request: [UInt8],
         sender: MemberIdentity,
-        list: (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil },
+        lookUp: (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil },
         certificates: ([UInt8]) -> [UInt8]? = { _ in nil }
     ) -> (answer: [UInt8]?, effects: [GossipEffect]) {
         advance(to: now)
-        let response = respondToTransfer(request, from: sender, list: list, certificates: certificates)
-        return (response, finish())
+        let response = respondToTransfer(request, from: sender, lookUp: lookUp, certificates: certificates)
+        return (response, finishStep())
     }
 
     private mutating func handle(_ event: GossipEvent) {
@@ -153,8 +162,8 @@ package struct GossipMachine: Sendable {
         case .load(let report): setLocal(report)
         case .healthReports(let healthReports): setLocal(healthReports)
         case .setOverride(let subject, let value, let expiry): setOverride(subject, value: value, expiry: expiry)
-        case .restored(let overrides): restore(overrides)
-        case .forget(let name): forget(named: name)
+        case .restoreOverrides(let overrides): restore(overrides)
+        case .forgetMember(let name): forgetMember(named: name)
         case .surveyConnectivity: surveyConnectivity()
         case .resolveName(let question): resolveThroughPeers(question)
         case .certificates(let digest): announceCertificates(digest)

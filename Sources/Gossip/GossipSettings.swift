@@ -9,11 +9,11 @@ package struct GossipSettings: Sendable, Equatable {
     /// The number of members that are asked to ping an unresponsive member on this node's behalf.
     package var indirectProbes = 3
     /// The bounds of the suspicion timeout, which starts at the maximum and shrinks with each confirmation.
-    package var suspicion: ClosedRange<Duration> = .milliseconds(1_500) ... .seconds(6)
+    package var suspicionTimeout: ClosedRange<Duration> = .milliseconds(1_500) ... .seconds(6)
     /// The number of independent accusations at which the suspicion timeout reaches its minimum.
     package var suspicionConfirmations = 3
     /// The worst local health multiplier (Lifeguard): 1 is healthy.
-    package var localHealthMax = 8
+    package var maxLocalHealth = 8
     /// The interval between dedicated update packets, as opposed to updates piggybacked on probes.
     package var updateInterval = Duration.milliseconds(100)
     /// The number of members that receive each round of updates.
@@ -35,31 +35,31 @@ package struct GossipSettings: Sendable, Equatable {
     /// The timeout of a state transfer or TCP probe, including the connect.
     package var exchangeTimeout = Duration.seconds(2)
     /// The maximum UDP payload size: 1,200 bytes minus the sealing overhead.
-    package var payloadMax = 1_100
+    package var maxPayload = 1_100
     /// The maximum TCP payload size in bytes.
-    package var transferMax = 4 << 20
+    package var maxTransfer = 4 << 20
     /// The maximum number of known members.
     ///
     /// Further members are rejected and logged.
-    package var membersMax = 1_024
+    package var maxMembers = 1_024
     /// The maximum number of overrides of each kind, including tombstones.
-    package var overridesMax = 16_384
+    package var maxOverrides = 16_384
     /// The maximum length in bytes of a pool or backend name in an override, set by the wire format.
-    package var nameMax = PayloadFormat.nameMax
+    package var maxName = PayloadFormat.maxName
     /// The maximum number of health reports stored per member.
-    package var healthReportsMax = 16_384
+    package var maxHealthReports = 16_384
     /// The most live members for which load is sent in a full mesh.
     ///
     /// Larger clusters use a ``RelayPlan``.
-    package var meshMax = 64
+    package var maxMesh = 64
     /// The period within which every backend's load and health report is resent, even if unchanged.
     package var refreshPeriod = Duration.seconds(1)
     /// The interval between link checks.
     ///
     /// A member is rechecked after twice this time at the earliest.
-    package var linkInterval = Duration.seconds(5)
+    package var linkCheckInterval = Duration.seconds(5)
     /// The IP versions that this node's socket can send to.
-    package var versions = IPVersions.all
+    package var ipVersions = IPVersions.all
     /// How long a cleared or expired override is retained, so that a returning node cannot resurrect it from disk.
     package var tombstoneRetention = Duration.seconds(365 * 24 * 3_600)
 

@@ -1,7 +1,7 @@
 /// The line before a chunk's data: `SIZE [extensions] CRLF`, the size in hexadecimal (RFC 9112, section 7.1).
 package struct ChunkSizeLine: Equatable, Sendable {
     /// The longest line that `write` writes, in bytes.
-    package static let lengthMax = 18
+    package static let maxLength = 18
 
     /// The size of the chunk's data in bytes, at most 2^62.
     let size: UInt64
@@ -20,9 +20,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
 
     /// Writes `size` in hexadecimal and CRLF, and returns their length: 3 to 18 bytes.
     ///
-    /// - Precondition: `target` holds at least `lengthMax` bytes.
+    /// - Precondition: `target` holds at least `maxLength` bytes.
     package static func write(_ size: UInt64, into target: UnsafeMutableRawBufferPointer) -> Int {
-        precondition(target.count >= lengthMax, "no room for a chunk-size line")
+        precondition(target.count >= maxLength, "no room for a chunk-size line")
         let digits = max(1, (67 - size.leadingZeroBitCount) / 4)
         for index in 0..<digits {
             let digit = UInt8(truncatingIfNeeded: size &>> UInt64(4 * (digits - 1 - index))) & 0xF
@@ -48,7 +48,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
             size = size &<< 4 | UInt64(byte & 0xF &+ (byte &>> 6) &* 9)
             offset &+= 1
         }
-        guard size <= HeaderSummary.contentLengthMax else { throw .failed(.malformedSize) }
+        guard size <= HeaderSummary.maxContentLength else { throw .failed(.malformedSize) }
         guard offset < end else { throw .incomplete }
         guard offset > start else { throw .failed(.malformedSize) }
         let hasLeadingZeros = base[octet: start] == Octet.zero && offset > start + 1

@@ -7,7 +7,7 @@ package enum ChunkedEvent: Equatable, Sendable {
     case data(Int)
     /// A chunk-size line with extensions or leading zeros: skip it, and write a `ChunkSizeLine` if the output is
     /// chunked.
-    case replaced(Int, size: UInt64)
+    case nonCanonicalSizeLine(Int, size: UInt64)
     /// A backend's malformed line ending or trailer: skip it, and write `line` if the output is chunked.
     case repaired(Int, line: [UInt8])
     /// A trailer field that must not be forwarded: skip it.
@@ -75,7 +75,7 @@ package struct TrailerRules: Sendable, BitwiseCopyable {
 /// incomplete line must be buffered, and line lengths are bounded.
 package struct ChunkedDecoder: Sendable {
     /// The longest chunk-size line, its CRLF included, in bytes: extensions have no known use.
-    package static let sizeLineMax = 256
+    package static let maxSizeLine = 256
 
     private enum State {
         /// Before a chunk-size line; goes to `data`, or to `trailers` after the last chunk.
@@ -113,13 +113,13 @@ package struct ChunkedDecoder: Sendable {
     ///
     /// The caller consumes the event's byte count and calls again with the rest. `hopNames` lists hop-by-hop trailers
     /// to drop, such as those named in the Connection header (RFC 9110, section 7.6.1).
-    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopNames: HeaderNameSet = HeaderNameSet())
+    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopByHopNames: HeaderNameSet = HeaderNameSet())
         -> ChunkedEvent
     {
         if case .ended = state { return .end(0) }
         guard let base = bytes.baseAddress, bytes.count > 0 else { return .needMore }
         switch state {
-        case .size: return sizeLine(base, bytes.count)
+        case .size: return decodeSizeLine(base, bytes.count)
         case .data(let left):
             let count = min(left, UInt64(bytes.count))
             state = left == count ? .dataEnd : .data(left - count)
@@ -134,29 +134,29 @@ package struct ChunkedDecoder: Sendable {
             guard base[octet: 1] == Octet.lineFeed else { return .failed(.missingLineEnd) }
             state = .size
             return .framing(2)
-        case .trailers: return trailerLine(base, bytes.count, hopNames)
+        case .trailers: return decodeTrailerLine(base, bytes.count, hopByHopNames)
         case .ended: return .end(0)
         }
     }
 
-    private mutating func sizeLine(_ base: UnsafeRawPointer, _ count: Int) -> ChunkedEvent {
+    private mutating func decodeSizeLine(_ base: UnsafeRawPointer, _ count: Int) -> ChunkedEvent {
         do throws(ChunkSizeLine.ParseInterruption) {
-            let line = try ChunkSizeLine.parse(base, to: min(count, Self.sizeLineMax), from: sender)
+            let line = try ChunkSizeLine.parse(base, to: min(count, Self.maxSizeLine), from: sender)
             state = line.size == 0 ? .trailers : .data(line.size)
             if line.usedLenientParsing { usedLenientParsing = true }
-            return line.isCanonical ? .framing(line.length) : .replaced(line.length, size: line.size)
+            return line.isCanonical ? .framing(line.length) : .nonCanonicalSizeLine(line.length, size: line.size)
         } catch {
             switch error {
-            case .incomplete: return count >= Self.sizeLineMax ? .failed(.sizeLineTooLong) : .needMore
+            case .incomplete: return count >= Self.maxSizeLine ? .failed(.sizeLineTooLong) : .needMore
             case .failed(let error): return .failed(error)
             }
         }
     }
 
-    private mutating func trailerLine(
+    private mutating func decodeTrailerLine(
         _ base: UnsafeRawPointer,
         _ count: Int,
-        _ hopNames: HeaderNameSet
+        _ hopByHopNames: HeaderNameSet
     ) -> ChunkedEvent {
         let end = min(count, trailers.limits.headerSize)
         var scanner = HeadScanner(base, to: end)
@@ -165,7 +165,7 @@ package struct ChunkedDecoder: Sendable {
                 state = .ended
                 return .end(scanner.position)
             }
-            let header = try scanner.headerLine()
+            let header = try scanner.parseHeaderLine()
             // Check whether the backend folds the value onto the next line.
             if sender == .backend {
                 guard scanner.position < end else { throw .incomplete }
@@ -174,13 +174,13 @@ package struct ChunkedDecoder: Sendable {
             guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
             chargeTrailerLine(scanner.position)
             let name = UnsafeRawBufferPointer(start: base, count: header.name.count)
-            return mayForward(name, hopNames) ? .framing(scanner.position) : .drop(scanner.position)
+            return mayForward(name, hopByHopNames) ? .framing(scanner.position) : .drop(scanner.position)
         } catch {
             switch error {
             case .failed(let error):
                 guard sender == .backend else { return .failed(.malformedTrailer(error)) }
                 let bytes = UnsafeRawBufferPointer(start: base, count: end)
-                return lenientTrailerLine(bytes, hopNames) ?? incompleteTrailer(count)
+                return lenientTrailerLine(bytes, hopByHopNames) ?? incompleteTrailer(count)
             case .incomplete: return incompleteTrailer(count)
             }
         }
@@ -197,15 +197,15 @@ package struct ChunkedDecoder: Sendable {
     }
 
     /// Whether a trailer with this name may be forwarded.
-    private func mayForward(_ name: UnsafeRawBufferPointer, _ hopNames: HeaderNameSet) -> Bool {
-        if hopNames.contains(name) { return false }
+    private func mayForward(_ name: UnsafeRawBufferPointer, _ hopByHopNames: HeaderNameSet) -> Bool {
+        if hopByHopNames.contains(name) { return false }
         return trailers.staySeparateFromHeaders ? !TrailerFilter.isHopByHop(name) : TrailerFilter.mayBeForwarded(name)
     }
 
     /// Parses a backend's malformed trailer line; nil if it is incomplete.
     private mutating func lenientTrailerLine(
         _ bytes: UnsafeRawBufferPointer,
-        _ hopNames: HeaderNameSet
+        _ hopByHopNames: HeaderNameSet
     ) -> ChunkedEvent? {
         var lines = LenientLineReader(bytes)
         guard let line = lines.next() else { return nil }
@@ -215,7 +215,7 @@ package struct ChunkedDecoder: Sendable {
         }
         guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
         chargeTrailerLine(lines.position)
-        guard let header = LenientHeader(line), mayForward(header.name, hopNames) else {
+        guard let header = LenientHeader(line), mayForward(header.name, hopByHopNames) else {
             usedLenientParsing = true
             return .drop(lines.position)
         }

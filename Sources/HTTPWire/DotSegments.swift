@@ -12,7 +12,7 @@ package enum DotSegments {
                 continue
             }
             let end = self.segmentEnd(path, from: start + 1)
-            if self.dots(in: path, from: start + 1, to: end) > 0 { return true }
+            if self.dotCount(in: path, from: start + 1, to: end) > 0 { return true }
             start = end
         }
         return false
@@ -36,10 +36,10 @@ package enum DotSegments {
         while start <= path.count {
             let end = self.segmentEnd(path, from: start)
             let isLast = end == path.count
-            let dots = self.dots(in: path, from: start, to: end)
+            let dots = self.dotCount(in: path, from: start, to: end)
             if dots == 0 {
                 let isFirstLeft = hasResolved && count == 0
-                if isFirstLeft, self.beginsWithHiddenSlash(path, start, end) { return nil }
+                if isFirstLeft, self.beginsWithSlashEquivalent(path, start, end) { return nil }
                 if !isFirstLeft || end > start || isLast {
                     target[count] = Octet.slash
                     UnsafeMutableRawBufferPointer(rebasing: target[(count + 1)...])
@@ -66,7 +66,7 @@ package enum DotSegments {
     }
 
     /// 1 for the segment `.`, 2 for `..`, 0 for any other.
-    private static func dots(in path: UnsafeRawBufferPointer, from start: Int, to end: Int) -> Int {
+    private static func dotCount(in path: UnsafeRawBufferPointer, from start: Int, to end: Int) -> Int {
         var dots = 0
         var position = start
         while position < end, dots < 3 {
@@ -85,7 +85,7 @@ package enum DotSegments {
     }
 
     /// Whether a segment begins with a backslash or an encoded slash or backslash.
-    private static func beginsWithHiddenSlash(_ path: UnsafeRawBufferPointer, _ start: Int, _ end: Int) -> Bool {
+    private static func beginsWithSlashEquivalent(_ path: UnsafeRawBufferPointer, _ start: Int, _ end: Int) -> Bool {
         guard start < end else { return false }
         if path[start] == Octet.backslash { return true }
         guard end - start >= 3, path[start] == Octet.percent else { return false }

@@ -15,7 +15,7 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
     case spaceBeforeColon
     case malformedHeaderValue
     case missingHost
-    case severalHosts
+    case duplicateHost
     case malformedHost
     case malformedContentLength
     case differingContentLengths
@@ -60,7 +60,7 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
         case .spaceBeforeColon: "whitespace between header name and colon"
         case .malformedHeaderValue: "control character in header value"
         case .missingHost: "missing Host header"
-        case .severalHosts: "duplicate Host header"
+        case .duplicateHost: "duplicate Host header"
         case .malformedHost: "the host is malformed"
         case .malformedContentLength: "Content-Length is not a number in range"
         case .differingContentLengths: "differing Content-Length values"

@@ -17,7 +17,7 @@ extension HeadParser {
         let base = scanner.base
         var count = 0
         while try !scanner.consumeSectionEnd() {
-            var header = try scanner.headerLine()
+            var header = try scanner.parseHeaderLine()
             guard count < limit else { throw .failed(.tooManyHeaders) }
             header.known = .named(base, at: header.name.offset, length: header.name.count, end: scanner.end)
             switch header.known {
@@ -29,7 +29,7 @@ extension HeadParser {
             case .cdnLoop: summary.hasCDNLoop = true
             case .maxForwards: summary.maxForwardsIndex = count
             case .host where isRequest:
-                if summary.hostIndex >= 0 { throw .failed(.severalHosts) }
+                if summary.hostIndex >= 0 { throw .failed(.duplicateHost) }
                 summary.hostIndex = count
             case .expect where isRequest:
                 let value = UnsafeRawBufferPointer(start: base + header.value.offset, count: header.value.count)

@@ -11,12 +11,12 @@ extension HeadParser {
         do throws(HeadParseInterruption) {
             var head = RequestHead()
             var summary = HeaderSummary()
-            try scanner.emptyLines()
+            try scanner.skipLeadingEmptyLines()
             let firstLine = scanner.position
-            try scanner.requestLine(&head)
+            try scanner.parseRequestLine(&head)
             let firstHeader = scanner.position
             let count = try scanHeaders(&scanner, limit: limits.headerCount, isRequest: true, summary: &summary)
-            try finish(&head, summary, base)
+            try applyHeaderSummary(&head, summary, base)
             results.pointee.request = head
             results.pointee.summary = summary
             results.pointee.headerCount = count
@@ -39,12 +39,12 @@ extension HeadParser {
 
     /// Derives the host, framing and keep-alive state from the parsed headers.
     @inline(__always)
-    private func finish(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
+    private func applyHeaderSummary(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
         throws(HeadParseInterruption)
     {
         let isHTTP11 = head.minorVersion != 0
-        try finishHost(&head, summary, base)
-        if summary.transferCodings > 0 {
+        try resolveHost(&head, summary, base)
+        if summary.transferCodingCount > 0 {
             try checkTransferEncoding(summary, isHTTP11: isHTTP11)
             head.framing = .chunked
         } else if summary.hasContentLength {
@@ -53,7 +53,7 @@ extension HeadParser {
         head.keepAlive = !summary.hasConnectionClose && (isHTTP11 || summary.hasConnectionKeepAlive)
         head.expectsContinue = summary.expectsContinue && isHTTP11
         head.hasUpgrade = summary.hasConnectionUpgrade && summary.hasUpgradeHeader && isHTTP11
-        head.connectionListsHeaders = summary.connectionOptions > 0
+        head.connectionListsHeaders = summary.connectionOptionCount > 0
         head.usesConnectionAuth = summary.usesConnectionAuth
     }
 
@@ -61,7 +61,7 @@ extension HeadParser {
     ///
     /// An absolute-form authority overrides it (RFC 9112, section 3.2.2).
     @inline(__always)
-    private func finishHost(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
+    private func resolveHost(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
         throws(HeadParseInterruption)
     {
         guard summary.hostIndex >= 0 else {
@@ -83,7 +83,7 @@ extension HeadParser {
     private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
-        guard summary.endsChunked, summary.chunkedCodings == 1 else { throw .failed(.malformedTransferEncoding) }
-        guard summary.transferCodings == 1 else { throw .failed(.transferCodingUnsupported) }
+        guard summary.endsChunked, summary.chunkedCodingCount == 1 else { throw .failed(.malformedTransferEncoding) }
+        guard summary.transferCodingCount == 1 else { throw .failed(.transferCodingUnsupported) }
     }
 }

@@ -17,10 +17,10 @@ extension HeadParser {
         do throws(HeadParseInterruption) {
             var head = ResponseHead()
             var summary = HeaderSummary()
-            try statusLine(&scanner, &head)
+            try parseStatusLine(&scanner, &head)
             let firstHeader = scanner.position
             let count = try scanHeaders(&scanner, limit: limits.headerCount, isRequest: false, summary: &summary)
-            try finish(&head, summary, requestMethod)
+            try applyHeaderSummary(&head, summary, requestMethod)
             results.pointee.response = head
             results.pointee.summary = summary
             results.pointee.headerCount = count
@@ -37,8 +37,9 @@ extension HeadParser {
     ///
     /// The space before an empty reason is optional.
     @inline(__always)
-    private func statusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead) throws(HeadParseInterruption) {
-        head.minorVersion = try scanner.version(orElse: .malformedStatusLine)
+    private func parseStatusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead) throws(HeadParseInterruption)
+    {
+        head.minorVersion = try scanner.parseVersion(orElse: .malformedStatusLine)
         let base = scanner.base
         for index in 0..<4 {
             guard scanner.position < scanner.end else { throw .incomplete }
@@ -62,14 +63,14 @@ extension HeadParser {
 
     /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
-    private func finish(_ head: inout ResponseHead, _ summary: HeaderSummary, _ method: Method)
+    private func applyHeaderSummary(_ head: inout ResponseHead, _ summary: HeaderSummary, _ method: Method)
         throws(HeadParseInterruption)
     {
         let isHTTP11 = head.minorVersion != 0
-        if summary.transferCodings > 0 { try checkTransferEncoding(summary, isHTTP11: isHTTP11) }
+        if summary.transferCodingCount > 0 { try checkTransferEncoding(summary, isHTTP11: isHTTP11) }
         if method == .head || head.status < 200 || head.status == 204 || head.status == 304 {
             head.framing = .none
-        } else if summary.transferCodings > 0 {
+        } else if summary.transferCodingCount > 0 {
             head.framing = .chunked
         } else if summary.hasContentLength {
             head.framing = .length(summary.contentLength)
@@ -79,7 +80,7 @@ extension HeadParser {
         let wantsMore = !summary.hasConnectionClose && (isHTTP11 || summary.hasConnectionKeepAlive)
         head.keepAlive = wantsMore && head.framing != .untilClose
         head.hasUpgrade = summary.hasConnectionUpgrade && summary.hasUpgradeHeader
-        head.connectionListsHeaders = summary.connectionOptions > 0
+        head.connectionListsHeaders = summary.connectionOptionCount > 0
     }
 
     /// Accepts only `chunked`.
@@ -89,7 +90,7 @@ extension HeadParser {
     private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
-        guard summary.endsChunked, summary.chunkedCodings == 1, summary.transferCodings == 1 else {
+        guard summary.endsChunked, summary.chunkedCodingCount == 1, summary.transferCodingCount == 1 else {
             throw .failed(.malformedTransferEncoding)
         }
     }

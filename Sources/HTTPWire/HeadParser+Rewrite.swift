@@ -4,7 +4,7 @@
 extension HeadParser {
     /// The hop-by-hop headers, plus Transfer-Encoding, which is regenerated.
     @inline(__always)
-    static var hopByHop: KnownHeaderSet {
+    static var hopByHopHeaders: KnownHeaderSet {
         KnownHeaderSet(.connection, .keepAlive, .proxyConnection, .te, .upgrade, .transferEncoding)
     }
 
@@ -21,7 +21,7 @@ extension HeadParser {
         changes: HeaderEdits? = nil
     ) {
         let headers = results.pointee.headers
-        let needsSlowPath = results.pointee.summary.connectionOptions > 0 || changes != nil
+        let needsSlowPath = results.pointee.summary.connectionOptionCount > 0 || changes != nil
         var runStart = start
         for index in 0..<results.pointee.headerCount {
             guard dropped.contains(headers[index].known) || (needsSlowPath && isDropped(index, base, changes)) else {
@@ -44,7 +44,9 @@ extension HeadParser {
 
     /// The header names listed in the last parsed head's Connection headers.
     package func connectionHeaderNames(in bytes: UnsafeRawBufferPointer) -> HeaderNameSet {
-        HeaderNameSet((0..<results.pointee.summary.connectionOptions).map { connectionOptions[$0].slice(of: bytes) })
+        HeaderNameSet(
+            (0..<results.pointee.summary.connectionOptionCount).map { connectionOptions[$0].slice(of: bytes) }
+        )
     }
 
     /// Whether Connection marks a header as hop-by-hop.
@@ -60,7 +62,7 @@ extension HeadParser {
         default: break
         }
         let name = UnsafeRawBufferPointer(start: base + header.name.offset, count: header.name.count)
-        for option in 0..<results.pointee.summary.connectionOptions {
+        for option in 0..<results.pointee.summary.connectionOptionCount {
             let range = connectionOptions[option]
             let text = UnsafeRawBufferPointer(start: base + range.offset, count: range.count)
             if ASCII.equalsIgnoringCase(name, text) { return true }

@@ -12,7 +12,7 @@ package struct RequestRewrite {
     package var peerAddress: UnsafeRawBufferPointer
     /// The host from a trusted proxy's Forwarded header; may be empty.
     package var forwardedHost = UnsafeRawBufferPointer(start: nil, count: 0)
-    package var cookie = CookieEdit.none
+    package var cookieEdit = CookieEdit.none
     /// The name of an additional proxy-owned cookie to remove; may be empty.
     package var internalCookie = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The Via value to append, such as `1.1 apus`; may be empty.
@@ -56,7 +56,7 @@ package struct RequestRewrite {
 
 extension RequestRewrite {
     fileprivate var editsCookies: Bool {
-        if case .none = self.cookie { !self.internalCookie.isEmpty } else { true }
+        if case .none = self.cookieEdit { !self.internalCookie.isEmpty } else { true }
     }
 
     /// The headers to remove when `traceparent` is replaced.
@@ -73,14 +73,14 @@ extension RequestRewrite {
 
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeRequest` writes for the last request.
-    package func rewrittenRequestSizeMax(_ rewrite: RequestRewrite) -> Int {
+    package func maxRewrittenRequestSize(_ rewrite: RequestRewrite) -> Int {
         // 480 bytes cover the added header names, separators, numbers and trace context, which total less than 410.
         let edited = rewrite.editsCookies ? headLength : 0
         // An edited Cookie header may gain a space after each semicolon.
         return headLength + edited + 2 * results.pointee.request.authority.count + 2 * rewrite.clientAddress.count
             + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.via.count
             + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopToken?.length ?? 0) + 480
-            + (rewrite.changes?.growthMax ?? 0)
+            + (rewrite.changes?.maxGrowth ?? 0)
     }
 
     /// Serializes the last parsed request as HTTP/1.1 for a backend and returns its length.
@@ -89,14 +89,14 @@ extension HeadParser {
     /// and sets X-Forwarded-For, -Proto, -Host, -Port, X-Real-IP and CDN-Loop.
     ///
     /// - Precondition: `bytes` is the input of the last complete `parseRequest`, and `target` holds at least
-    ///   `rewrittenRequestSizeMax` bytes.
+    ///   `maxRewrittenRequestSize` bytes.
     package func writeRequest(
         _ bytes: UnsafeRawBufferPointer,
         _ rewrite: RequestRewrite,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
         precondition(
-            target.count >= rewrittenRequestSizeMax(rewrite) && bytes.count >= headLength,
+            target.count >= maxRewrittenRequestSize(rewrite) && bytes.count >= headLength,
             "no room for the head"
         )
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
@@ -104,7 +104,8 @@ extension HeadParser {
         let summary = results.pointee.summary
         var writer = ByteWriter(start, capacity: target.count)
         let isPeerTrusted = !rewrite.client.trustedHeaders.isEmpty
-        var dropped = isPeerTrusted ? headersDroppedForTrustedProxy(rewrite) : Self.hopByHop.union(.forwardingHeaders)
+        var dropped =
+            isPeerTrusted ? headersDroppedForTrustedProxy(rewrite) : Self.hopByHopHeaders.union(.forwardingHeaders)
         let editsCookies = rewrite.editsCookies
         if editsCookies { dropped.insert(.cookie) }
         let changes = rewrite.changes
@@ -130,8 +131,10 @@ extension HeadParser {
             writer.write("\r\n")
         }
         copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes?.headers)
-        let keepsCookies = changes?.headers?.droppedKnown.contains(.cookie) != true
-        if editsCookies, keepsCookies { writeCookies(&writer, base, rewrite.cookie, removing: rewrite.internalCookie) }
+        let keepsCookies = changes?.headers?.droppedKnownHeaders.contains(.cookie) != true
+        if editsCookies, keepsCookies {
+            writeCookies(&writer, base, rewrite.cookieEdit, removing: rewrite.internalCookie)
+        }
         if head.framing == .chunked {
             writer.write("Transfer-Encoding: chunked\r\n")
         } else if summary.hasContentLength, !summary.contentLengthIsCanonical {
@@ -144,7 +147,7 @@ extension HeadParser {
             writer.write(decimal: maxForwards)
             writer.write("\r\n")
         }
-        let without = changes?.headers?.droppedKnown
+        let without = changes?.headers?.droppedKnownHeaders
         if changes != nil || isPeerTrusted {
             writeForwarded(&writer, base, head, rewrite, without: without ?? KnownHeaderSet())
         } else {

@@ -23,7 +23,7 @@ package enum DownstreamConnectionHeader: Sendable {
 
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeResponse` writes for the last response.
-    package func rewrittenResponseSizeMax(
+    package func maxRewrittenResponseSize(
         changes: HeaderEdits? = nil,
         strictTransport: UnsafeRawBufferPointer? = nil
     ) -> Int {
@@ -38,7 +38,7 @@ extension HeadParser {
     /// backend's Strict-Transport-Security value.
     ///
     /// - Precondition: `bytes` is the input of the last complete `parseResponse`, and `target` holds at least
-    ///   `rewrittenResponseSizeMax` bytes.
+    ///   `maxRewrittenResponseSize` bytes.
     package func writeResponse(
         _ bytes: UnsafeRawBufferPointer,
         framing: DownstreamFraming,
@@ -47,7 +47,7 @@ extension HeadParser {
         strictTransport: UnsafeRawBufferPointer? = nil,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        let bound = rewrittenResponseSizeMax(changes: changes, strictTransport: strictTransport)
+        let bound = maxRewrittenResponseSize(changes: changes, strictTransport: strictTransport)
         precondition(target.count >= bound && bytes.count >= headLength, "no room for the head")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
         let head = results.pointee.response
@@ -56,7 +56,7 @@ extension HeadParser {
         let hasLength = summary.hasContentLength && mayBeFramed && (framing == .asIs || framing == .noBody)
         let isChunked = mayBeFramed && (framing == .chunked || (framing == .asIs && head.framing == .chunked))
         var writer = ByteWriter(start, capacity: target.count)
-        var dropped = Self.hopByHop
+        var dropped = Self.hopByHopHeaders
         if !hasLength || !summary.contentLengthIsCanonical { dropped.insert(.contentLength) }
         if !isChunked { dropped.insert(.trailer) }
         if strictTransport != nil { dropped.insert(.strictTransportSecurity) }

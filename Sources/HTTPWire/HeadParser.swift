@@ -26,7 +26,7 @@ package final class HeadParser {
     package init() {
         results = .allocate(capacity: 1)
         results.initialize(to: Results(headers: .allocate(capacity: 0)))
-        connectionOptions = .allocate(capacity: HeaderSummary.connectionOptionsMax)
+        connectionOptions = .allocate(capacity: HeaderSummary.maxConnectionOptions)
     }
 
     deinit {

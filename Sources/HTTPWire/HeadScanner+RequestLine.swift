@@ -4,7 +4,7 @@ extension HeadScanner {
     ///
     /// A server should ignore one (RFC 9112, section 2.2), and some clients send another after a body.
     @inline(__always)
-    mutating func emptyLines() throws(HeadParseInterruption) {
+    mutating func skipLeadingEmptyLines() throws(HeadParseInterruption) {
         guard position < end else { throw .incomplete }
         if base[octet: position] == Octet.carriageReturn { try skipEmptyLines() }
     }
@@ -20,10 +20,10 @@ extension HeadScanner {
 
     /// Parses the request line.
     @inline(__always)
-    mutating func requestLine(_ head: inout RequestHead) throws(HeadParseInterruption) {
-        try method(&head)
-        try target(&head)
-        head.minorVersion = try version(orElse: .malformedVersion)
+    mutating func parseRequestLine(_ head: inout RequestHead) throws(HeadParseInterruption) {
+        try parseMethod(&head)
+        try parseTarget(&head)
+        head.minorVersion = try parseVersion(orElse: .malformedVersion)
         guard position < end else { throw .incomplete }
         try consumeCRLF(orElse: .malformedVersion)
         if head.method == .connect { throw .failed(.connectUnsupported) }
@@ -31,7 +31,7 @@ extension HeadScanner {
 
     /// Parses the method and the following space.
     @inline(__always)
-    private mutating func method(_ head: inout RequestHead) throws(HeadParseInterruption) {
+    private mutating func parseMethod(_ head: inout RequestHead) throws(HeadParseInterruption) {
         let start = position
         while position < end, ByteClass.isToken(base[octet: position]) { position &+= 1 }
         guard position < end else { throw .incomplete }
@@ -45,7 +45,7 @@ extension HeadScanner {
 
     /// Parses the target and the following space.
     @inline(__always)
-    private mutating func target(_ head: inout RequestHead) throws(HeadParseInterruption) {
+    private mutating func parseTarget(_ head: inout RequestHead) throws(HeadParseInterruption) {
         let start = position
         while position < end, ByteClass.isPath(base[octet: position]) { position &+= 1 }
         var pathEnd = position

@@ -52,7 +52,7 @@ struct HeadScanner {
     ///
     /// The caller fills in `known`.
     @inline(__always)
-    mutating func headerLine() throws(HeadParseInterruption) -> HeaderField {
+    mutating func parseHeaderLine() throws(HeadParseInterruption) -> HeaderField {
         let start = position
         position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
@@ -84,7 +84,7 @@ struct HeadScanner {
 
     /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.
     @inline(__always)
-    mutating func version(orElse error: HeadParseError) throws(HeadParseInterruption) -> UInt8 {
+    mutating func parseVersion(orElse error: HeadParseError) throws(HeadParseInterruption) -> UInt8 {
         guard position &+ 8 <= end else { throw partialVersion(orElse: error) }
         let word = base.word(at: position)
         let minor = base[octet: position &+ 7]

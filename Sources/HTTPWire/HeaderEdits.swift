@@ -3,12 +3,12 @@
 /// Must not include framing or hop-by-hop headers, which are written elsewhere.
 package final class HeaderEdits: Sendable {
     /// The lowercase names of headers to remove.
-    private let dropped: [[UInt8]]
-    private let lengths: NameLengthFilter
+    private let droppedNames: [[UInt8]]
+    private let nameLengthFilter: NameLengthFilter
     /// Whether to remove all headers except framing headers.
     private let dropsAll: Bool
     /// The removed names that have a ``KnownHeader``.
-    let droppedKnown: KnownHeaderSet
+    let droppedKnownHeaders: KnownHeaderSet
     /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
     package let modifiesHSTS: Bool
     /// Whether the edits touch Date.
@@ -19,28 +19,28 @@ package final class HeaderEdits: Sendable {
     /// Creates header edits.
     ///
     /// - Parameters:
-    ///   - dropped: Header names to remove, case-insensitive; `*` removes all.
+    ///   - droppedNames: Header names to remove, case-insensitive; `*` removes all.
     ///   - lines: Headers to append. Names and values must not contain CR or LF.
-    package convenience init(dropped: [String], lines: [(name: String, value: String)]) {
-        self.init(dropped: dropped, lines: lines.map { ($0.name, Array($0.value.utf8)) }, after: nil)
+    package convenience init(droppedNames: [String], lines: [(name: String, value: String)]) {
+        self.init(droppedNames: droppedNames, lines: lines.map { ($0.name, Array($0.value.utf8)) }, after: nil)
     }
 
     /// Creates edits whose appended lines follow those of `first`.
-    private init(dropped: [String], lines: [(name: String, value: [UInt8])], after first: HeaderEdits?) {
-        self.dropped = dropped.map { Array($0.lowercased().utf8) }
+    private init(droppedNames: [String], lines: [(name: String, value: [UInt8])], after first: HeaderEdits?) {
+        self.droppedNames = droppedNames.map { Array($0.lowercased().utf8) }
         var known = KnownHeaderSet()
-        for name in self.dropped where !name.isEmpty {
+        for name in self.droppedNames where !name.isEmpty {
             let header = name.withUnsafeBytes { bytes in
                 bytes.baseAddress.map { KnownHeader.named($0, at: 0, length: bytes.count, end: bytes.count) } ?? .other
             }
             if header != .other { known.insert(header) }
         }
-        self.lengths = NameLengthFilter(self.dropped)
-        self.dropsAll = self.dropped.contains([UInt8(ascii: "*")])
+        self.nameLengthFilter = NameLengthFilter(self.droppedNames)
+        self.dropsAll = self.droppedNames.contains([UInt8(ascii: "*")])
         // Cookie is rewritten separately when the proxy uses a cookie of its own.
         if self.dropsAll { known.insert(.cookie) }
-        self.droppedKnown = known
-        let names = dropped + lines.map(\.name)
+        self.droppedKnownHeaders = known
+        let names = droppedNames + lines.map(\.name)
         self.modifiesHSTS =
             first?.modifiesHSTS == true || names.contains { $0.lowercased() == "strict-transport-security" }
         self.modifiesDate = first?.modifiesDate == true || names.contains { $0.lowercased() == "date" }
@@ -49,10 +49,10 @@ package final class HeaderEdits: Sendable {
 
     /// Copies `changes`, replacing its appended lines.
     package init(_ changes: HeaderEdits, lines: [UInt8]) {
-        self.dropped = changes.dropped
-        self.lengths = changes.lengths
+        self.droppedNames = changes.droppedNames
+        self.nameLengthFilter = changes.nameLengthFilter
         self.dropsAll = changes.dropsAll
-        self.droppedKnown = changes.droppedKnown
+        self.droppedKnownHeaders = changes.droppedKnownHeaders
         self.modifiesHSTS = changes.modifiesHSTS
         self.modifiesDate = changes.modifiesDate
         self.lines = lines
@@ -60,10 +60,10 @@ package final class HeaderEdits: Sendable {
 
     /// Concatenates two sets of edits.
     fileprivate init(_ first: HeaderEdits, _ second: HeaderEdits) {
-        self.dropped = first.dropped + second.dropped
-        self.lengths = NameLengthFilter(self.dropped)
+        self.droppedNames = first.droppedNames + second.droppedNames
+        self.nameLengthFilter = NameLengthFilter(self.droppedNames)
         self.dropsAll = first.dropsAll || second.dropsAll
-        self.droppedKnown = first.droppedKnown.union(second.droppedKnown)
+        self.droppedKnownHeaders = first.droppedKnownHeaders.union(second.droppedKnownHeaders)
         self.modifiesHSTS = first.modifiesHSTS || second.modifiesHSTS
         self.modifiesDate = first.modifiesDate || second.modifiesDate
         self.lines = first.lines + second.lines
@@ -80,17 +80,17 @@ package final class HeaderEdits: Sendable {
         dropping dropped: [String],
         adding lines: [(name: String, value: [UInt8])]
     ) {
-        let before = (changes?.dropped ?? []).map { String(decoding: $0, as: UTF8.self) }
-        self.init(dropped: before + dropped, lines: lines, after: changes)
+        let before = (changes?.droppedNames ?? []).map { String(decoding: $0, as: UTF8.self) }
+        self.init(droppedNames: before + dropped, lines: lines, after: changes)
     }
 
     /// Whether a header is removed.
     func drops(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
         let name = header.name
         if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.known) }
-        guard self.lengths.mayContain(name.count) else { return false }
+        guard self.nameLengthFilter.mayContain(name.count) else { return false }
         let text = UnsafeRawBufferPointer(start: base + name.offset, count: name.count)
-        for wanted in self.dropped where wanted.count == text.count {
+        for wanted in self.droppedNames where wanted.count == text.count {
             if wanted.withUnsafeBytes({ ASCII.equals(text, lowercase: $0) }) { return true }
         }
         return false
@@ -99,7 +99,7 @@ package final class HeaderEdits: Sendable {
     /// Whether the edits both remove and add the named header (case-insensitive).
     func replaces(_ name: String) -> Bool {
         let name = Array(name.lowercased().utf8)
-        guard self.dropped.contains(name) else { return false }
+        guard self.droppedNames.contains(name) else { return false }
         return self.lines.split(separator: Octet.lineFeed).contains { line in
             line.prefix { $0 != Octet.colon }.elementsEqual(name) { ASCII.lowered($0) == $1 }
         }
@@ -130,7 +130,7 @@ package struct PathRewrite: Sendable {
     var prefix: [UInt8]? { self.matched == nil ? nil : self.replacement }
 
     /// The maximum number of bytes added to a path.
-    var growthMax: Int { self.replacement.count + 1 }
+    var maxGrowth: Int { self.replacement.count + 1 }
 
     /// Calls `write` with each slice of the new path, in order.
     ///
@@ -211,8 +211,8 @@ package final class RequestChanges: Sendable {
     }
 
     /// The maximum number of bytes added to a head.
-    var growthMax: Int {
-        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.growthMax ?? 0) + self.prefix.count
+    var maxGrowth: Int {
+        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.maxGrowth ?? 0) + self.prefix.count
             + (self.query?.count ?? 0) + 16
     }
 }

@@ -2,28 +2,28 @@
 package struct HeaderNameSet: Sendable {
     /// The normalized names: lowercase, with `_` and `.` replaced by `-`.
     private let names: [[UInt8]]
-    private let lengths: NameLengthFilter
+    private let nameLengthFilter: NameLengthFilter
 
     /// Creates a set, normalizing the names.
     package init(_ names: some Sequence<some Sequence<UInt8>>) {
-        self.names = names.map { $0.map(Self.folded) }
-        self.lengths = NameLengthFilter(self.names)
+        self.names = names.map { $0.map(Self.normalized) }
+        self.nameLengthFilter = NameLengthFilter(self.names)
     }
 
     package init(_ names: some Sequence<String>) { self.init(names.map(\.utf8)) }
 
     package init() {
         self.names = []
-        self.lengths = NameLengthFilter()
+        self.nameLengthFilter = NameLengthFilter()
     }
 
     package var isEmpty: Bool { self.names.isEmpty }
 
     package func contains(_ name: UnsafeRawBufferPointer) -> Bool {
-        guard self.lengths.mayContain(name.count) else { return false }
+        guard self.nameLengthFilter.mayContain(name.count) else { return false }
         return self.names.contains { wanted in
             guard wanted.count == name.count else { return false }
-            for index in 0..<name.count where Self.folded(name[index]) != wanted[index] { return false }
+            for index in 0..<name.count where Self.normalized(name[index]) != wanted[index] { return false }
             return true
         }
     }
@@ -33,7 +33,7 @@ package struct HeaderNameSet: Sendable {
         return self.isEmpty ? others : Self(self.names + others.names)
     }
 
-    static func folded(_ byte: UInt8) -> UInt8 {
+    static func normalized(_ byte: UInt8) -> UInt8 {
         byte == UInt8(ascii: "_") || byte == UInt8(ascii: ".") ? UInt8(ascii: "-") : ASCII.lowered(byte)
     }
 }

@@ -3,9 +3,9 @@ struct HeaderSummary {
     /// The maximum number of header names in Connection.
     ///
     /// Each one is compared with every header.
-    static let connectionOptionsMax = 32
+    static let maxConnectionOptions = 32
     /// The maximum Content-Length: above any real body, and low enough that sums cannot overflow.
-    static let contentLengthMax: UInt64 = 1 << 62
+    static let maxContentLength: UInt64 = 1 << 62
 
     /// The Content-Length value; valid only if `hasContentLength`.
     var contentLength: UInt64 = 0
@@ -13,16 +13,16 @@ struct HeaderSummary {
     /// Whether Content-Length is a single number without leading zeros and can be copied verbatim.
     var contentLengthIsCanonical = true
     /// The number of codings in all Transfer-Encoding headers.
-    var transferCodings = 0
+    var transferCodingCount = 0
     /// The number of `chunked` codings.
-    var chunkedCodings = 0
+    var chunkedCodingCount = 0
     /// Whether the last coding is `chunked`.
     var endsChunked = false
     var hasConnectionClose = false
     var hasConnectionKeepAlive = false
     var hasConnectionUpgrade = false
     /// The number of header names listed in Connection.
-    var connectionOptions = 0
+    var connectionOptionCount = 0
     var hostIndex = -1
     var hasUpgradeHeader = false
     var expectsContinue = false
@@ -41,11 +41,11 @@ struct HeaderSummary {
             var length: UInt64 = 0
             while offset < end, ByteClass.isDigit(base[octet: offset]) {
                 // This check keeps the value below 2^62 + 10, so it cannot overflow.
-                guard length <= Self.contentLengthMax / 10 else { throw .failed(.malformedContentLength) }
+                guard length <= Self.maxContentLength / 10 else { throw .failed(.malformedContentLength) }
                 length = length &* 10 &+ UInt64(base[octet: offset] &- Octet.zero)
                 offset &+= 1
             }
-            guard offset > start, length <= Self.contentLengthMax else { throw .failed(.malformedContentLength) }
+            guard offset > start, length <= Self.maxContentLength else { throw .failed(.malformedContentLength) }
             if hasContentLength {
                 guard length == contentLength else { throw .failed(.differingContentLengths) }
                 contentLengthIsCanonical = false
@@ -71,8 +71,8 @@ struct HeaderSummary {
             guard offset > start else { throw .failed(.malformedTransferEncoding) }
             let coding = UnsafeRawBufferPointer(start: base + start, count: offset &- start)
             endsChunked = ASCII.equals(coding, "chunked")
-            transferCodings &+= 1
-            if endsChunked { chunkedCodings &+= 1 }
+            transferCodingCount &+= 1
+            if endsChunked { chunkedCodingCount &+= 1 }
             if offset == end { return }
             guard skipComma(base, &offset, end) else { throw .failed(.malformedTransferEncoding) }
         }
@@ -98,9 +98,11 @@ struct HeaderSummary {
             } else if ASCII.equals(option, "upgrade") {
                 hasConnectionUpgrade = true
             } else if offset > start {
-                guard connectionOptions < Self.connectionOptionsMax else { throw .failed(.tooManyConnectionOptions) }
-                options[connectionOptions] = ByteRange(from: start, to: offset)
-                connectionOptions &+= 1
+                guard connectionOptionCount < Self.maxConnectionOptions else {
+                    throw .failed(.tooManyConnectionOptions)
+                }
+                options[connectionOptionCount] = ByteRange(from: start, to: offset)
+                connectionOptionCount &+= 1
             }
             if offset == end { return }
             // Empty members are allowed here (RFC 9110, section 5.6.1.2): nothing depends on their number.

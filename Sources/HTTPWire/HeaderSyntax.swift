@@ -20,11 +20,11 @@ package enum HeaderSyntax {
 
     /// The offset of the first CR at or after `start`, or `text.count`.
     package static func lineEnd(in text: UnsafeRawBufferPointer, from start: Int) -> Int {
-        self.first(Octet.carriageReturn, in: text, from: start)
+        self.firstIndex(Octet.carriageReturn, in: text, from: start)
     }
 
     /// The offset of the first `control` byte at or after `start`, or `text.count`.
-    static func first(_ control: UInt8, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
+    static func firstIndex(_ control: UInt8, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
         guard let base = text.baseAddress else { return text.count }
         var position = base.firstControl(from: start, to: text.count)
         while position < text.count, base[octet: position] != control {

@@ -44,7 +44,9 @@ package struct RequestPath {
     ///   - target: A buffer at least as long as `path`.
     /// - Returns: The length, or nil if the path is ambiguous: it has a dot segment that ``DotSegments`` did not
     ///   resolve, an encoded slash in parameters, a NUL (which ends C strings), or an IIS-style escape (`%u0061`).
-    package static func write(_ path: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer) -> Int? {
+    package static func writeNormalized(_ path: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer)
+        -> Int?
+    {
         // A segment `..` may be visible only to backends that drop parameters, or only to those that do not.
         var reader = Self(path, keepsParameters: true)
         let whole = reader.read(into: target)
@@ -72,7 +74,7 @@ package struct RequestPath {
                 self.skipParameters()
                 continue
             }
-            let byte = self.decoded()
+            let byte = self.decodeNextByte()
             let wasAfterSlash = self.isAfterSlash
             self.isAfterSlash = byte == Octet.slash
             if self.isAfterSlash, wasAfterSlash { continue }
@@ -83,14 +85,14 @@ package struct RequestPath {
 
     private mutating func skipParameters() {
         while self.position < self.raw.count, !Self.isSlash(self.raw[self.position]) {
-            if self.decoded() == Octet.slash { self.parametersHideSlash = true }
+            if self.decodeNextByte() == Octet.slash { self.parametersHideSlash = true }
         }
     }
 
     /// Percent-decodes the next byte.
     ///
     /// An invalid escape is taken literally.
-    private mutating func decoded() -> UInt8 {
+    private mutating func decodeNextByte() -> UInt8 {
         var byte = self.raw[self.position]
         self.position += 1
         if byte == Octet.percent, self.position + 2 <= self.raw.count,
@@ -153,7 +155,9 @@ package struct RequestPath {
     /// Whether all parsers agree on the path and it has no `..` segment.
     package static func isUnambiguous(_ path: UnsafeRawBufferPointer) -> Bool {
         if isNormalized(path) { return true }
-        return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { write(path, into: $0) != nil }
+        return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) {
+            writeNormalized(path, into: $0) != nil
+        }
     }
 
     /// Returns the normalized path and, for each of its bytes, the end offset in the raw path.
@@ -179,7 +183,7 @@ package struct RequestPath {
             return ahead.position
         }
         var end = self.position
-        while ahead.position < self.raw.count, ahead.decoded() == Octet.slash { end = ahead.position }
+        while ahead.position < self.raw.count, ahead.decodeNextByte() == Octet.slash { end = ahead.position }
         return end
     }
 
@@ -204,7 +208,7 @@ package struct RequestPath {
     }
 
     /// The number of leading slashes and backslashes after the first.
-    package static func extraSlashes(_ path: UnsafeRawBufferPointer) -> Int {
+    package static func extraLeadingSlashCount(_ path: UnsafeRawBufferPointer) -> Int {
         guard path.count > 1, self.isSlash(path[1]) else { return 0 }
         return max(0, path.prefix(while: self.isSlash).count - 1)
     }
@@ -212,11 +216,11 @@ package struct RequestPath {
     /// Collapses leading slashes into one and returns the length.
     ///
     /// `target` must be at least as long as `path`.
-    package static func writeWithOneSlash(
+    package static func collapseLeadingSlashes(
         _ path: UnsafeRawBufferPointer,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        let rest = UnsafeRawBufferPointer(rebasing: path[(self.extraSlashes(path) + 1)...])
+        let rest = UnsafeRawBufferPointer(rebasing: path[(self.extraLeadingSlashCount(path) + 1)...])
         target[0] = Octet.slash
         UnsafeMutableRawBufferPointer(rebasing: target[1...]).copyMemory(from: rest)
         return 1 + rest.count
@@ -224,7 +228,7 @@ package struct RequestPath {
 
     /// The path as seen by parsers that read `//host/path` as an authority and a path.
     package static func strippingAuthority(_ path: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        guard self.extraSlashes(path) > 0 else { return path }
+        guard self.extraLeadingSlashCount(path) > 0 else { return path }
         let rest = path.drop(while: self.isSlash).drop { !self.isSlash($0) }
         guard rest.isEmpty else { return UnsafeRawBufferPointer(rebasing: rest) }
         return UnsafeRawBufferPointer(rebasing: path[..<1])

@@ -7,7 +7,7 @@ package enum URLRedactor {
     /// A `code` is treated as an OAuth code (RFC 6749 section 4.1.2) if it has this length or comes with `state`.
     ///
     /// This spares values like `404` or a product code.
-    private static let oauthCodeLengthMin = 16
+    private static let minOauthCodeLength = 16
 
     /// Calls `write` with each slice of the redacted URL or request target.
     package static func forEachSlice(of url: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
@@ -39,7 +39,7 @@ package enum URLRedactor {
         while let (name, depth) = reader.nextName() {
             guard name.isSecret || name == .code else { continue }
             let value = reader.value(depth: depth)
-            guard !value.isEmpty, name != .code || value.count >= self.oauthCodeLengthMin || hasState else { continue }
+            guard !value.isEmpty, name != .code || value.count >= self.minOauthCodeLength || hasState else { continue }
             write(UnsafeRawBufferPointer(rebasing: text[written..<value.lowerBound]))
             write(UnsafeRawBufferPointer(self.placeholder))
             written = value.upperBound

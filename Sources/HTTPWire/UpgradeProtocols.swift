@@ -14,7 +14,7 @@ package struct UpgradeProtocols: Sendable {
     /// upgrades require GET (RFC 6455, section 4.1).
     ///
     /// - Returns: The range of the protocol name; nil for an ordinary request.
-    package func requested(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> ByteRange? {
+    package func protocolRequested(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> ByteRange? {
         let head = parser.request
         guard head.hasUpgrade, head.framing == .none || head.framing == .length(0) else { return nil }
         for index in 0..<parser.headerCount where parser.header(index).known == .upgrade {

@@ -21,15 +21,15 @@ package struct CheckHistory: Sendable, Equatable {
     /// The state that follows from the results so far.
     package private(set) var state: State
     /// The number of consecutive results that contradict the state.
-    package private(set) var contradictions = 0
+    package private(set) var contradictingResultCount = 0
     /// The number of consecutive results that confirm the state, or 0 if the latest contradicts it.
-    package private(set) var confirmations = 0
+    package private(set) var confirmingResultCount = 0
     private let healthyThreshold: Int
     /// The number of consecutive failures that mark a backend down.
     package let unhealthyThreshold: Int
 
     /// Whether the latest result was a success; without results, whether the state is up.
-    package var hasSucceeded: Bool { (state == .up) == (contradictions == 0) }
+    package var lastCheckPassed: Bool { (state == .up) == (contradictingResultCount == 0) }
 
     /// Creates an empty history, optionally continuing in the state from before a reload.
     ///
@@ -44,29 +44,29 @@ package struct CheckHistory: Sendable, Equatable {
     package mutating func record(isSuccess: Bool) -> Transition {
         switch (state, isSuccess) {
         case (.up, true), (.down, false):
-            contradictions = 0
-            confirmations = min(confirmations, Int.max - 1) + 1
+            contradictingResultCount = 0
+            confirmingResultCount = min(confirmingResultCount, Int.max - 1) + 1
             return .unchanged
         case (.unchecked, _):
-            contradictions = 1
-            return become(isSuccess ? .up : .down)
+            contradictingResultCount = 1
+            return transition(isSuccess ? .up : .down)
         case (.up, false):
-            return contradict(.down, threshold: unhealthyThreshold)
+            return recordContradiction(.down, threshold: unhealthyThreshold)
         case (.down, true):
-            return contradict(.up, threshold: healthyThreshold)
+            return recordContradiction(.up, threshold: healthyThreshold)
         }
     }
 
-    private mutating func contradict(_ next: State, threshold: Int) -> Transition {
-        contradictions += 1
-        confirmations = 0
-        return contradictions >= threshold ? become(next) : .unchanged
+    private mutating func recordContradiction(_ next: State, threshold: Int) -> Transition {
+        contradictingResultCount += 1
+        confirmingResultCount = 0
+        return contradictingResultCount >= threshold ? transition(next) : .unchanged
     }
 
-    private mutating func become(_ next: State) -> Transition {
+    private mutating func transition(_ next: State) -> Transition {
         state = next
-        confirmations = contradictions
-        contradictions = 0
+        confirmingResultCount = contradictingResultCount
+        contradictingResultCount = 0
         return next == .up ? .becameUp : .becameDown
     }
 }

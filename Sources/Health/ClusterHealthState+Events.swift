@@ -1,13 +1,13 @@
 extension ClusterHealthState {
     /// Sets the ordered ``CheckerAssignment`` candidates, which may include this node, and the ``FaultyMemberDetector``
     /// exclusions.
-    package mutating func assigned(
+    package mutating func setCandidates(
         to candidates: [String],
         without faulty: Set<String> = [],
         now: Duration
     ) -> Change {
         self.candidates = candidates
-        self.faulty = faulty
+        self.faultyMembers = faulty
         chooseCheckers()
         return evaluate(now: now)
     }
@@ -20,12 +20,12 @@ extension ClusterHealthState {
         let earlier = index(of: member).map { records[$0] }
         var record = Record(
             member: member,
-            finding: .init(isUp: observation.isUp, hasSucceeded: observation.isUp == (observation.streak > 0)),
+            result: .init(isUp: observation.isUp, lastCheckPassed: observation.isUp == (observation.streak > 0)),
             streak: observation.streak,
             checkedAt: now - max(.zero, observation.age),
             upSince: observation.isUp ? observation.upFor.map { now - max(.zero, $0) } : nil
         )
-        record.isRefuted = earlier?.isRefuted == true && earlier?.finding.isUp == observation.isUp
+        record.isRefuted = earlier?.isRefuted == true && earlier?.result.isUp == observation.isUp
         record.isChecker = checkers.contains(member)
         guard store(record) else { return .none }
         if earlier?.isRefuted == true, !record.isRefuted { chooseCheckers() }
@@ -38,20 +38,20 @@ extension ClusterHealthState {
     package mutating func recordCheck(_ history: CheckHistory, now: Duration) -> Change {
         guard isChecking, history.state != .unchecked else { return .none }
         let isUp = history.state == .up
-        let finding = HealthRule.CheckResult(isUp: isUp, hasSucceeded: history.hasSucceeded)
+        let finding = HealthRule.CheckResult(isUp: isUp, lastCheckPassed: history.lastCheckPassed)
         let previous = index(of: nodeName).map { records[$0] }
         let start: Duration? =
-            switch (isUp, previous?.finding.isUp) {
+            switch (isUp, previous?.result.isUp) {
             case (false, _): nil
-            case (true, true): isDownOnlyByPeers && finding.hasSucceeded ? now : previous?.upSince
+            case (true, true): isDownOnlyByPeers && finding.lastCheckPassed ? now : previous?.upSince
             case (true, false): now
             case (true, nil): firstUpSince(now: now)
             }
         let isFound = isUp && start == nil
         let record = Record(
             member: nodeName,
-            finding: finding,
-            streak: history.confirmations,
+            result: finding,
+            streak: history.confirmingResultCount,
             checkedAt: now,
             upSince: start,
             foundUpAt: isFound ? previous?.foundUpAt ?? now : nil,
@@ -59,28 +59,28 @@ extension ClusterHealthState {
         )
         guard store(record) else { return .none }
         lastCheckAt = now
-        pendingChecks = max(0, pendingChecks - 1)
-        isReached = isReached || finding.hasSucceeded
-        isFailing = false
-        refute(by: finding)
+        pendingCheckCount = max(0, pendingCheckCount - 1)
+        wasReachedLocally = wasReachedLocally || finding.lastCheckPassed
+        hasRequestFailures = false
+        refuteReports(by: finding)
         return evaluate(now: now)
     }
 
     /// Records that requests to the backend succeeded.
     ///
     /// Call it before all other events.
-    package mutating func requestsSucceeded(now: Duration) {
-        servedAt = now
+    package mutating func recordRequestSuccess(now: Duration) {
+        lastRequestSuccessAt = now
     }
 
     /// Records that consecutive request failures reached the threshold.
     ///
     /// This may trigger a check but never changes the state.
-    package mutating func requestsFailed(now: Duration) -> Change {
+    package mutating func recordRequestFailures(now: Duration) -> Change {
         // If this node checks the backend anyway, the next result comes soon.
         guard !isChecking else { return .none }
-        isFailing = true
-        return Change(checks: updateLocalChecks(now: now))
+        hasRequestFailures = true
+        return Change(checkAction: updateLocalChecks(now: now))
     }
 
     /// Sets whether no backend in the pool is up.
@@ -91,8 +91,8 @@ extension ClusterHealthState {
         self.isPoolDown = isPoolDown
         // Whatever brought another backend back, such as a repaired network, may have brought this one back too, perhaps only for
         // this node. Two checks are made, since the first result may come from one that began before that.
-        pendingChecks = isPoolDown || state != .down ? 0 : 2
-        return Change(checks: updateLocalChecks(now: now))
+        pendingCheckCount = isPoolDown || state != .down ? 0 : 2
+        return Change(checkAction: updateLocalChecks(now: now))
     }
 
     /// Drops the health report of a member that died, left or restarted.

@@ -1,12 +1,12 @@
 /// The members' health reports, this node's included.
 extension ClusterHealthState {
     /// The maximum number of stored reports, several times the number of checkers.
-    static let recordsMax = 16
+    static let maxRecords = 16
 
     /// A member's latest health report, with times of this node's clock.
     struct Record: Sendable, Equatable {
         var member: String
-        var finding: HealthRule.CheckResult
+        var result: HealthRule.CheckResult
         var streak: Int
         var checkedAt: Duration
         var upSince: Duration?
@@ -23,8 +23,8 @@ extension ClusterHealthState {
     }
 
     /// The result of this node's own checks; nil while there is no recent one.
-    var finding: HealthRule.CheckResult? {
-        records.first { $0.member == nodeName }?.finding
+    var localResult: HealthRule.CheckResult? {
+        records.first { $0.member == nodeName }?.result
     }
 
     /// The other members' health reports that were not contradicted.
@@ -46,7 +46,7 @@ extension ClusterHealthState {
             records[index] = record
             return true
         }
-        if records.count >= Self.recordsMax, record.member != nodeName {
+        if records.count >= Self.maxRecords, record.member != nodeName {
             let others = records.indices.filter { records[$0].member != nodeName && !records[$0].isChecker }
             guard let stalest = others.min(by: { records[$0].checkedAt < records[$1].checkedAt }) else { return false }
             records.remove(at: stalest)
@@ -58,17 +58,17 @@ extension ClusterHealthState {
     /// Chooses the checkers that this node relies on.
     mutating func chooseCheckers() {
         let refuted = Set(records.lazy.filter(\.isRefuted).map(\.member))
-        let able = candidates.filter { $0 == nodeName || !faulty.contains($0) && !refuted.contains($0) }
+        let able = candidates.filter { $0 == nodeName || !faultyMembers.contains($0) && !refuted.contains($0) }
         checkers = Array(able.prefix(CheckerAssignment.checkerCount))
         for index in records.indices { records[index].isChecker = checkers.contains(records[index].member) }
     }
 
     /// Marks the health reports that this node's own checks contradict.
-    mutating func refute(by finding: HealthRule.CheckResult) {
-        guard finding.isSettled else { return }
+    mutating func refuteReports(by localResult: HealthRule.CheckResult) {
+        guard localResult.isSettled else { return }
         var isChanged = false
-        for index in records.indices where records[index].member != nodeName && records[index].finding.isSettled {
-            let isRefuted = records[index].finding != finding
+        for index in records.indices where records[index].member != nodeName && records[index].result.isSettled {
+            let isRefuted = records[index].result != localResult
             isChanged = isChanged || isRefuted != records[index].isRefuted
             records[index].isRefuted = isRefuted
         }

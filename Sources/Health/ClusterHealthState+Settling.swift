@@ -3,21 +3,21 @@ extension ClusterHealthState {
     /// Re-evaluates all derived state.
     mutating func evaluate(now: Duration) -> Change {
         let before = records.count
-        records.removeAll { now - $0.checkedAt >= timing.freshFor }
+        records.removeAll { now - $0.checkedAt >= timing.reportTTL }
         // A member whose contradicted health report has expired can be a checker again.
         if records.count < before { chooseCheckers() }
         let reports = self.peerReports
         let verdict = updateState(Self.votes(reports), now: now)
         if state == .up { updateUpSince(reports) } else { upSince = nil }
-        return Change(verdict: verdict, checks: updateLocalChecks(now: now))
+        return Change(transition: verdict, checkAction: updateLocalChecks(now: now))
     }
 
     private mutating func updateState(_ votes: [Record], now: Duration) -> CheckHistory.Transition {
         let next = HealthRule.state(
             before: state,
-            own: finding,
-            hasServed: servedAt.map { now - $0 < timing.successGracePeriod } ?? false,
-            others: votes.lazy.map(\.finding),
+            local: localResult,
+            hasServed: lastRequestSuccessAt.map { now - $0 < timing.successGracePeriod } ?? false,
+            peers: votes.lazy.map(\.result),
             checkerCount: votes.count + (checkers.contains(nodeName) ? 1 : 0)
         )
         guard next != state else { return .unchanged }
@@ -31,18 +31,18 @@ extension ClusterHealthState {
     /// Decides whether this node has to check the backend itself.
     mutating func updateLocalChecks(now: Duration) -> CheckAction {
         let reports = self.peerReports
-        silentSince = reports.contains(where: mayRelyOn) ? nil : silentSince ?? now
+        noPeerReportsSince = reports.contains(where: mayRelyOn) ? nil : noPeerReportsSince ?? now
         let relevant = state == .down ? reports : Self.votes(reports)
-        let isInDoubt = isFailing || HealthRule.needsImmediateCheck(state, others: relevant.lazy.map(\.finding))
-        defer { wasInDoubt = isInDoubt }
+        let isInDoubt = hasRequestFailures || HealthRule.needsImmediateCheck(state, peers: relevant.lazy.map(\.result))
+        defer { neededImmediateCheck = isInDoubt }
         let wasChecking = isChecking
-        isChecking = isInDoubt || isDue(now: now)
+        isChecking = isInDoubt || isLocalCheckDue(now: now)
         // If this node's latest check has already found the same as the others, another one is not urgent.
-        let isConfirmed = finding.map { $0.hasSucceeded != (state == .up) } ?? false
-        if isInDoubt, !wasInDoubt, !isConfirmed { return .now }
-        guard isChecking != wasChecking else { return isDownOnlyByPeers ? .soon : .unchanged }
+        let isConfirmed = localResult.map { $0.lastCheckPassed != (state == .up) } ?? false
+        if isInDoubt, !neededImmediateCheck, !isConfirmed { return .checkNow }
+        guard isChecking != wasChecking else { return isDownOnlyByPeers ? .checkSoon : .unchanged }
         if !isChecking { records.removeAll { $0.member == nodeName } }
-        return isChecking ? .begin : .end
+        return isChecking ? .startChecking : .stopChecking
     }
 
     /// Whether this node can rely on a member's checks: the member is a checker or ranks ahead of this node.
@@ -56,17 +56,17 @@ extension ClusterHealthState {
     }
 
     /// Whether this node must check the backend even though the peers' reports do not call for it.
-    private func isDue(now: Duration) -> Bool {
+    private func isLocalCheckDue(now: Duration) -> Bool {
         // Members of other releases rely on the first candidates, even if this node knows that some of them have faults.
         if checkers.contains(nodeName) || candidates.prefix(CheckerAssignment.checkerCount).contains(nodeName) {
             return true
         }
         guard let lastCheckAt else { return true }
-        if state == .down, isPoolDown || pendingChecks > 0 || now - lastCheckAt >= timing.downRecheckInterval {
+        if state == .down, isPoolDown || pendingCheckCount > 0 || now - lastCheckAt >= timing.downRecheckInterval {
             return true
         }
-        if let finding, !finding.isSettled || finding.isUp != (state == .up) { return true }
-        return silentSince.map { isChecking || now - $0 >= timing.reportTimeout } ?? false
+        if let localResult, !localResult.isSettled || localResult.isUp != (state == .up) { return true }
+        return noPeerReportsSince.map { isChecking || now - $0 >= timing.reportTimeout } ?? false
     }
 
     // MARK: Slow start origin
@@ -75,8 +75,8 @@ extension ClusterHealthState {
         adoptUpSince(reports)
         let own = records.filter { $0.member == self.nodeName }
         let votes = Self.votes(reports + own).filter { !isLateRecovery($0) }
-        if votes.contains(where: \.finding.isUp) {
-            upSince = Self.start(votes)
+        if votes.contains(where: \.result.isUp) {
+            upSince = Self.majorityUpSince(votes)
         } else if let own = own.first {
             upSince = own.upSince
         }
@@ -86,7 +86,7 @@ extension ClusterHealthState {
     /// connectivity.
     private func isLateRecovery(_ record: Record) -> Bool {
         guard let start = record.upSince, let cameUpAt else { return false }
-        return start > cameUpAt + timing.freshFor
+        return start > cameUpAt + timing.reportTTL
     }
 
     /// Adopts the peers' `upSince` if this node found the backend up before their reports arrived.
@@ -94,8 +94,8 @@ extension ClusterHealthState {
     /// Otherwise nodes that join or restart during a slow start would become the majority and treat the backend as
     /// warm. If peers saw it come up after this node found it up, the local report counts as a separate vote.
     private mutating func adoptUpSince(_ reports: [Record]) {
-        guard let index = index(of: nodeName), records[index].finding.isUp, records[index].upSince == nil,
-            let found = records[index].foundUpAt, let start = Self.start(Self.votes(reports)), start <= found
+        guard let index = index(of: nodeName), records[index].result.isUp, records[index].upSince == nil,
+            let found = records[index].foundUpAt, let start = Self.majorityUpSince(Self.votes(reports)), start <= found
         else { return }
         records[index].upSince = start
     }
@@ -103,8 +103,8 @@ extension ClusterHealthState {
     /// The time from which a majority of the votes considered the backend up.
     ///
     /// Members that did not see it come up sort first, so the result is nil if they are the majority.
-    private static func start(_ votes: [Record]) -> Duration? {
-        let up = votes.filter(\.finding.isUp)
+    private static func majorityUpSince(_ votes: [Record]) -> Duration? {
+        let up = votes.filter(\.result.isUp)
         let starts = up.compactMap(\.upSince).sorted()
         // Without a majority for up, use the latest start among the up votes.
         let position = min(votes.count / 2, up.count - 1) - (up.count - starts.count)

@@ -19,10 +19,10 @@ package struct ClusterHealthState: Sendable, Equatable {
         ///
         /// It is twice the longest gap between results (jittered interval plus timeout), so that one may be missed. One
         /// second is added for gossip, since unchanged reports are sent every second.
-        package var freshFor: Duration
+        package var reportTTL: Duration
         /// How long without a fresh peer report before this node checks the backend itself.
         ///
-        /// New checkers start within ``CheckSchedule/firstDelayMax`` and finish within a timeout, plus one second for
+        /// New checkers start within ``CheckSchedule/maxFirstDelay`` and finish within a timeout, plus one second for
         /// gossip. So if all checkers die together, their successors start before the rest of the cluster does.
         package var reportTimeout: Duration
         /// How long this node relies on others' health reports that a backend is down, before it checks that itself.
@@ -40,8 +40,8 @@ package struct ClusterHealthState: Sendable, Equatable {
         package init(interval: Duration, timeout: Duration) {
             let travel = Duration.seconds(1)
             let longest: Duration = interval + interval * CheckSchedule.jitter + timeout
-            freshFor = longest * 2 + travel
-            reportTimeout = CheckSchedule.firstDelayMax + timeout + travel
+            reportTTL = longest * 2 + travel
+            reportTimeout = CheckSchedule.maxFirstDelay + timeout + travel
             downRecheckInterval = interval * 10
             successGracePeriod = min(interval / 2, travel)
         }
@@ -69,13 +69,13 @@ package struct ClusterHealthState: Sendable, Equatable {
     }
 
     package struct Change: Sendable, Equatable {
-        package var verdict: CheckHistory.Transition
+        package var transition: CheckHistory.Transition
         /// The required change to local checking.
-        package var checks: CheckAction
+        package var checkAction: CheckAction
 
-        package init(verdict: CheckHistory.Transition = .unchanged, checks: CheckAction = .unchanged) {
-            self.verdict = verdict
-            self.checks = checks
+        package init(transition: CheckHistory.Transition = .unchanged, checkAction: CheckAction = .unchanged) {
+            self.transition = transition
+            self.checkAction = checkAction
         }
 
         package static let none = Change()
@@ -85,15 +85,15 @@ package struct ClusterHealthState: Sendable, Equatable {
     package enum CheckAction: Sendable, Equatable {
         case unchanged
         /// Begin to check, with a ``CheckHistory`` that begins with ``ClusterHealthState/state``.
-        case begin
+        case startChecking
         /// Check at once, and begin regular checks if there were none.
-        case now
+        case checkNow
         /// Check again within ``CheckSchedule/fastDelay(threshold:using:)``.
         ///
         /// Returned repeatedly while the condition lasts.
-        case soon
+        case checkSoon
         /// Stop checking, since others do it.
-        case end
+        case stopChecking
     }
 
     /// The state that balancing uses.
@@ -108,7 +108,7 @@ package struct ClusterHealthState: Sendable, Equatable {
     ///
     /// Until then the backend may be up by the others' health reports, although this node cannot reach it, for example because of a
     /// firewall.
-    package internal(set) var isReached: Bool
+    package internal(set) var wasReachedLocally: Bool
     /// Whether this node checks the backend.
     package internal(set) var isChecking = false
     /// Whether no backend of the pool is up.
@@ -124,23 +124,23 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// The members that may check the backend, in order.
     var candidates: [String] = []
     /// Members that appear to be faulty and so cannot be checkers.
-    var faulty: Set<String> = []
+    var faultyMembers: Set<String> = []
     /// The members that this node relies on: the first candidates that are neither faulty nor refuted.
     var checkers: [String] = []
     /// When a request of this node to the backend was last known to have succeeded; nil before the first.
-    package internal(set) var servedAt: Duration?
+    package internal(set) var lastRequestSuccessAt: Duration?
     /// When this node's latest own check ended; nil before the first.
     var lastCheckAt: Duration?
     /// When the state last became up.
     var cameUpAt: Duration?
     /// The number of extra checks still due because another backend of the pool recovered.
-    var pendingChecks = 0
+    var pendingCheckCount = 0
     /// Whether requests have failed and no check has ended since.
-    var isFailing = false
+    var hasRequestFailures = false
     /// Whether the last evaluation found a reason for an immediate check.
-    var wasInDoubt = false
+    var neededImmediateCheck = false
     /// When this node ran out of fresh, valid peer reports, or nil while it has one.
-    var silentSince: Duration?
+    var noPeerReportsSince: Duration?
 
     /// Creates the state for a backend without any reports.
     ///
@@ -158,30 +158,30 @@ package struct ClusterHealthState: Sendable, Equatable {
         self.nodeName = nodeName
         self.timing = timing
         self.isAdded = isAdded
-        isReached = state == .up
+        wasReachedLocally = state == .up
         cameUpAt = state == .up ? now : nil
-        silentSince = now
+        noPeerReportsSince = now
     }
 
     /// When ``tick(now:)`` is next due, if ever.
-    package var nextEvent: Duration? {
-        let stale = records.lazy.map { $0.checkedAt + timing.freshFor }.min()
+    package var nextTickAt: Duration? {
+        let stale = records.lazy.map { $0.checkedAt + timing.reportTTL }.min()
         // The event is only needed until this node has begun to check.
-        let silence = isChecking ? nil : silentSince.map { $0 + timing.reportTimeout }
+        let silence = isChecking ? nil : noPeerReportsSince.map { $0 + timing.reportTimeout }
         let look = isChecking || state != .down ? nil : lastCheckAt.map { $0 + timing.downRecheckInterval }
         return .earlier(stale, .earlier(silence, look))
     }
 
     /// Whether the backend is down by the peers' thresholds but not yet by the local one, so it can serve as a last
     /// resort.
-    package var isDownOnlyByPeers: Bool { state == .down && finding?.isUp == true }
+    package var isDownOnlyByPeers: Bool { state == .down && localResult?.isUp == true }
 
     /// This node's report for its peers, with current ages, if it has one.
     package func localObservation(now: Duration) -> Observation? {
         index(of: nodeName).map { index in
             let record = records[index]
             return Observation(
-                isUp: record.finding.isUp,
+                isUp: record.result.isUp,
                 streak: record.streak,
                 age: max(.zero, now - record.checkedAt),
                 upFor: record.upSince.map { max(.zero, now - $0) }

@@ -11,13 +11,13 @@ package struct DownCauses: Sendable, Equatable {
         package var since: Duration
 
         package init(message: String, since: Duration) {
-            self.message = String(message.prefix(DownCauses.lengthMax))
+            self.message = String(message.prefix(DownCauses.maxLength))
             self.since = since
         }
     }
 
     /// The maximum length of a message, which may contain text from the backend.
-    private static let lengthMax = 200
+    private static let maxLength = 200
 
     @Boxed private var host: Cause?
     @Boxed private var check: Cause?
@@ -26,7 +26,7 @@ package struct DownCauses: Sendable, Equatable {
     package init() {}
 
     /// The cause to report; nil for a backend that is not down.
-    package var first: Cause? { host ?? check ?? ejection }
+    package var primaryCause: Cause? { host ?? check ?? ejection }
 
     /// Sets whether the backend's host name has no address.
     package mutating func setUnresolved(_ isUnresolved: Bool, now: Duration) {
@@ -34,22 +34,22 @@ package struct DownCauses: Sendable, Equatable {
     }
 
     /// Records that local or peer health checks marked the backend down.
-    package mutating func wentDown(_ message: String, now: Duration) {
+    package mutating func recordCheckFailure(_ message: String, now: Duration) {
         check = Cause(message: message, since: now)
     }
 
     /// Updates the message after another failed check, keeping the time.
-    package mutating func failedAgain(_ message: String) {
+    package mutating func updateCheckFailure(_ message: String) {
         check = check.map { Cause(message: message, since: $0.since) }
     }
 
     /// Clears the health check cause.
-    package mutating func cameUp() { check = nil }
+    package mutating func clearCheckFailure() { check = nil }
 
     /// Records that the backend was ejected because requests to it failed.
-    package mutating func ejected(_ message: String, now: Duration) {
+    package mutating func recordEjection(_ message: String, now: Duration) {
         ejection = Cause(message: message, since: now)
     }
 
-    package mutating func ejectionEnded() { ejection = nil }
+    package mutating func clearEjection() { ejection = nil }
 }

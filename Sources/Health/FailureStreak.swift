@@ -10,7 +10,7 @@ package final class FailureStreak: Sendable {
     /// When a request-specific failure was last counted, by request key.
     ///
     /// Holds at most `threshold` entries since the last success.
-    private let requests = Mutex<[UInt64: Duration]>([:])
+    private let lastFailureByRequest = Mutex<[UInt64: Duration]>([:])
 
     package init() {}
 
@@ -41,7 +41,7 @@ package final class FailureStreak: Sendable {
     /// This keeps one client that reloads a broken page from getting a backend ejected. `request` identifies the client
     /// and path, and `now` is monotonic. The result is that of ``recordFailure(threshold:)``.
     package func recordFailure(of request: UInt64, window: Duration, threshold: Int, now: Duration) -> Bool {
-        let isCounted = requests.withLock { requests in
+        let isCounted = lastFailureByRequest.withLock { requests in
             // Each entry was counted as a failure in a row. So a list of `threshold` entries has been reported already, or a
             // success has ended it.
             if count == 0 || requests.count >= threshold { requests.removeAll(keepingCapacity: true) }

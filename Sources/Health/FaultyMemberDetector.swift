@@ -6,7 +6,7 @@ package struct FaultyMemberDetector: Sendable {
     /// The minimum number of backends that a member must report down.
     ///
     /// One alone does not implicate the member.
-    private static let downCountMin = 2
+    private static let minDownCount = 2
 
     private struct Count {
         var up = 0
@@ -18,10 +18,10 @@ package struct FaultyMemberDetector: Sendable {
     package init() {}
 
     /// Counts the members' health reports on one backend.
-    package mutating func count(_ verdict: ClusterHealthState) {
-        guard verdict.state == .up else { return }
-        for record in verdict.records where record.member != verdict.nodeName {
-            if record.finding.isUp {
+    package mutating func countReports(_ health: ClusterHealthState) {
+        guard health.state == .up else { return }
+        for record in health.records where record.member != health.nodeName {
+            if record.result.isUp {
                 counts[record.member, default: Count()].up += 1
             } else {
                 counts[record.member, default: Count()].down += 1
@@ -30,7 +30,7 @@ package struct FaultyMemberDetector: Sendable {
     }
 
     /// The names of the members that appear to be faulty.
-    package var names: Set<String> {
-        Set(counts.filter { $0.value.down >= Self.downCountMin && $0.value.down > $0.value.up }.keys)
+    package var faultyMembers: Set<String> {
+        Set(counts.filter { $0.value.down >= Self.minDownCount && $0.value.down > $0.value.up }.keys)
     }
 }

@@ -40,13 +40,13 @@ package struct HealthCheckStateMachine: Sendable {
     /// The outcome of one check.
     package struct Conclusion: Sendable, Equatable {
         /// The ID of the finished check.
-        package var check: UInt64
+        package var checkID: UInt64
         /// The failure, or nil if the check passed.
         package var failure: Failure?
         /// The resulting change in the backend's state.
         package var transition: CheckHistory.Transition
         /// The time until the next check is due.
-        package var nextAfter: Duration
+        package var nextCheckDelay: Duration
     }
 
     private enum State: Sendable, Equatable {
@@ -66,7 +66,7 @@ package struct HealthCheckStateMachine: Sendable {
     private let schedule: CheckSchedule
     private let timeout: Duration
     private var state = State.idle
-    private var check: UInt64 = 0
+    private var currentCheckID: UInt64 = 0
 
     /// Creates an idle machine, on which ``start(using:)`` must be called first.
     ///
@@ -87,8 +87,8 @@ package struct HealthCheckStateMachine: Sendable {
     package mutating func tick() -> Action {
         guard state == .idle else { return .none }
         state = .connecting
-        check += 1
-        return .connect(check: check, timeout: timeout)
+        currentCheckID += 1
+        return .connect(check: currentCheckID, timeout: timeout)
     }
 
     /// The fast recheck delay for when peers report the backend down but the local threshold is not reached.
@@ -100,46 +100,48 @@ package struct HealthCheckStateMachine: Sendable {
     }
 
     /// Handles an established connection.
-    package mutating func connected(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard state == .connecting, check == self.check else { return .none }
+    package mutating func connected(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard state == .connecting, currentCheckID == self.currentCheckID else { return .none }
         switch kind {
         case .tcp:
             return conclude(nil, using: &random)
         case .http, .exchange:
             state = .awaitingResponse
-            return .sendRequest(check: check)
+            return .sendRequest(check: currentCheckID)
         }
     }
 
     /// Returns to connecting, because the request could not be delivered and another backend address is being tried.
-    package mutating func reconnecting(check: UInt64) {
-        if state == .awaitingResponse, check == self.check { state = .connecting }
+    package mutating func reconnecting(currentCheckID: UInt64) {
+        if state == .awaitingResponse, currentCheckID == self.currentCheckID { state = .connecting }
     }
 
     /// Handles the final response head of an HTTP check.
     package mutating func receivedResponse(
-        check: UInt64,
+        currentCheckID: UInt64,
         status: Int,
         using random: inout some RandomNumberGenerator
     ) -> Action {
-        guard state == .awaitingResponse, check == self.check, case .http(let expected) = kind else { return .none }
+        guard state == .awaitingResponse, currentCheckID == self.currentCheckID, case .http(let expected) = kind else {
+            return .none
+        }
         let isExpected = expected.contains { $0.contains(status) }
         return conclude(isExpected ? nil : .status(status), using: &random)
     }
 
     /// Handles the response to a ``Kind/exchange`` check.
     package mutating func receivedResponse(
-        check: UInt64,
+        currentCheckID: UInt64,
         isExpected: Bool,
         using random: inout some RandomNumberGenerator
     ) -> Action {
-        guard state == .awaitingResponse, check == self.check, kind == .exchange else { return .none }
+        guard state == .awaitingResponse, currentCheckID == self.currentCheckID, kind == .exchange else { return .none }
         return conclude(isExpected ? nil : .invalidResponse, using: &random)
     }
 
     /// Handles a failed connect, a broken connection or an invalid response.
-    package mutating func failed(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard check == self.check else { return .none }
+    package mutating func failed(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard currentCheckID == self.currentCheckID else { return .none }
         switch state {
         case .connecting: return conclude(.connect, using: &random)
         case .awaitingResponse: return conclude(.invalidResponse, using: &random)
@@ -148,15 +150,17 @@ package struct HealthCheckStateMachine: Sendable {
     }
 
     /// Schedules the next check without recording a result, after a failure that was not the backend's.
-    package mutating func skipped(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard state == .connecting, check == self.check else { return .none }
+    package mutating func skipped(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard state == .connecting, currentCheckID == self.currentCheckID else { return .none }
         state = .idle
         return .schedule(after: schedule.nextDelay(using: &random))
     }
 
     /// Handles a check's timeout.
-    package mutating func timedOut(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard check == self.check, state == .connecting || state == .awaitingResponse else { return .none }
+    package mutating func timedOut(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard currentCheckID == self.currentCheckID, state == .connecting || state == .awaitingResponse else {
+            return .none
+        }
         return conclude(.timeout, using: &random)
     }
 
@@ -164,7 +168,7 @@ package struct HealthCheckStateMachine: Sendable {
     package mutating func stop() -> Action {
         let wasChecking = state == .connecting || state == .awaitingResponse
         state = .stopped
-        return wasChecking ? .abandon(check: check) : .none
+        return wasChecking ? .abandon(check: currentCheckID) : .none
     }
 
     private mutating func conclude(
@@ -174,6 +178,8 @@ package struct HealthCheckStateMachine: Sendable {
         state = .idle
         let transition = history.record(isSuccess: failure == nil)
         let delay = schedule.nextDelay(using: &random)
-        return .conclude(Conclusion(check: check, failure: failure, transition: transition, nextAfter: delay))
+        return .conclude(
+            Conclusion(checkID: currentCheckID, failure: failure, transition: transition, nextCheckDelay: delay)
+        )
     }
 }

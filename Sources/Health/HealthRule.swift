@@ -9,15 +9,15 @@ package enum HealthRule {
         /// Whether the backend is up by the thresholds.
         package var isUp: Bool
         /// Whether the latest check succeeded.
-        package var hasSucceeded: Bool
+        package var lastCheckPassed: Bool
 
-        package init(isUp: Bool, hasSucceeded: Bool) {
+        package init(isUp: Bool, lastCheckPassed: Bool) {
             self.isUp = isUp
-            self.hasSucceeded = hasSucceeded
+            self.lastCheckPassed = lastCheckPassed
         }
 
         /// Whether the latest check agrees with the thresholds.
-        package var isSettled: Bool { isUp == hasSucceeded }
+        package var isSettled: Bool { isUp == lastCheckPassed }
     }
 
     /// Returns the backend's new state, which is never down without a failed local check.
@@ -27,31 +27,31 @@ package enum HealthRule {
     /// checker.
     package static func state(
         before: CheckHistory.State,
-        own: CheckResult?,
+        local: CheckResult?,
         hasServed: Bool = false,
-        others: some Collection<CheckResult>,
+        peers: some Collection<CheckResult>,
         checkerCount: Int
     ) -> CheckHistory.State {
-        guard let own else {
+        guard let local else {
             guard before == .unchecked else { return before }
-            let up = others.count(where: \.isUp)
-            return up > 0 && up * 2 >= others.count ? .up : .unchecked
+            let up = peers.count(where: \.isUp)
+            return up > 0 && up * 2 >= peers.count ? .up : .unchecked
         }
-        let found: CheckHistory.State = own.hasSucceeded ? .up : .down
-        if found == before || own.isSettled { return found }
-        let isConfirmed = others.count { $0.isUp == own.hasSucceeded } * 2 > checkerCount
-        if isConfirmed, own.hasSucceeded || !hasServed { return found }
-        return own.isUp ? .up : .down
+        let found: CheckHistory.State = local.lastCheckPassed ? .up : .down
+        if found == before || local.isSettled { return found }
+        let isConfirmed = peers.count { $0.isUp == local.lastCheckPassed } * 2 > checkerCount
+        if isConfirmed, local.lastCheckPassed || !hasServed { return found }
+        return local.isUp ? .up : .down
     }
 
     /// Whether the peers' results call for an immediate local check.
     ///
     /// For an up backend, a majority's latest checks must have failed. For a down backend, any success suffices. An
     /// unchecked backend already has its first check in progress.
-    package static func needsImmediateCheck(_ state: CheckHistory.State, others: some Collection<CheckResult>) -> Bool {
+    package static func needsImmediateCheck(_ state: CheckHistory.State, peers: some Collection<CheckResult>) -> Bool {
         switch state {
-        case .up: others.count { !$0.hasSucceeded } * 2 > others.count
-        case .down: others.contains(where: \.hasSucceeded)
+        case .up: peers.count { !$0.lastCheckPassed } * 2 > peers.count
+        case .down: peers.contains(where: \.lastCheckPassed)
         case .unchecked: false
         }
     }

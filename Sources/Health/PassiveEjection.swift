@@ -7,23 +7,23 @@ package struct PassiveEjection: Sendable, Equatable {
     /// The limits on the duration and the number of ejections in a pool.
     package struct Limits: Sendable, Equatable {
         /// How long the first ejection lasts, above 0.
-        package var base: Duration
+        package var baseDuration: Duration
         /// The maximum ejection duration, at least the base duration.
-        package var longest: Duration
+        package var maxDuration: Duration
         /// The maximum percentage of the pool that may be ejected at once.
-        package var percentMax: Int
+        package var maxPercent: Int
 
-        package init(base: Duration, longest: Duration, percentMax: Int) {
-            self.base = base
-            self.longest = longest
-            self.percentMax = percentMax
+        package init(baseDuration: Duration, maxDuration: Duration, maxPercent: Int) {
+            self.baseDuration = baseDuration
+            self.maxDuration = maxDuration
+            self.maxPercent = maxPercent
         }
 
-        /// The maximum number of ejected backends: `percentMax` of the pool but at least one, or none if it is 0 or the
+        /// The maximum number of ejected backends: `maxPercent` of the pool but at least one, or none if it is 0 or the
         /// pool has one backend.
         package func maxEjected(of count: Int) -> Int {
-            guard percentMax > 0, count > 1 else { return 0 }
-            return max(1, count * min(100, percentMax) / 100)
+            guard maxPercent > 0, count > 1 else { return 0 }
+            return max(1, count * min(100, maxPercent) / 100)
         }
     }
 
@@ -52,9 +52,9 @@ package struct PassiveEjection: Sendable, Equatable {
     /// When the ejection ends; nil while the backend is in use.
     package private(set) var until: Duration?
     /// The number of ejections that determines the length of the next one.
-    private var ejections = 0
+    private var ejectionCount = 0
     /// The start of the current period without ejections.
-    private var quietSince = Duration.zero
+    private var lastEjectionEndedAt = Duration.zero
     /// Whether a successful check ends the present ejection.
     private var endsWithCheck = false
     /// When a check last ended an ejection.
@@ -73,7 +73,7 @@ package struct PassiveEjection: Sendable, Equatable {
     ///   - servedAt: When a request last succeeded, if ever.
     ///   - now: The monotonic time.
     /// - Returns: Whether the backend was ejected.
-    package mutating func failuresReached(
+    package mutating func handleFailureThreshold(
         _ limits: Limits,
         isAllowed: Bool,
         cause: Cause = .responses,
@@ -82,10 +82,12 @@ package struct PassiveEjection: Sendable, Equatable {
     ) -> Outcome {
         guard !isActive else { return .alreadyEjected }
         guard isAllowed else { return .limitReached }
-        ejections = max(0, ejections - quietIntervals(of: limits.base, now: now)) + 1
-        let duration = min(limits.base * ejections, limits.longest)
+        ejectionCount = max(0, ejectionCount - quietIntervals(of: limits.baseDuration, now: now)) + 1
+        let duration = min(limits.baseDuration * ejectionCount, limits.maxDuration)
         // Cap the count at the maximum duration, since a higher one would only take longer to decay.
-        if duration == limits.longest { ejections = Int((limits.longest / limits.base).rounded(.up)) }
+        if duration == limits.maxDuration {
+            ejectionCount = Int((limits.maxDuration / limits.baseDuration).rounded(.up))
+        }
         until = now + duration
         // If no request has succeeded since a check ended an ejection, the checks are missing the problem.
         let isCheckRight = restoredByCheckAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
@@ -110,13 +112,13 @@ package struct PassiveEjection: Sendable, Equatable {
     package mutating func end(now: Duration) -> Bool {
         guard isActive else { return false }
         until = nil
-        quietSince = now
+        lastEjectionEndedAt = now
         return true
     }
 
     /// The number of whole base intervals since the last ejection ended, at most the number of counted ejections.
     private func quietIntervals(of base: Duration, now: Duration) -> Int {
-        guard ejections > 0, base > .zero else { return 0 }
-        return Int(min(Double(ejections), max(0, (now - quietSince) / base)))
+        guard ejectionCount > 0, base > .zero else { return 0 }
+        return Int(min(Double(ejectionCount), max(0, (now - lastEjectionEndedAt) / base)))
     }
 }

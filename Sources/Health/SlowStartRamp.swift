@@ -5,11 +5,11 @@
 /// that learned of it late, or joined, would send more or less than the others.
 package struct SlowStartRamp: Sendable, Equatable {
     /// The smallest share: enough work to warm up a backend, and to notice if it fails.
-    package static let smallest = 0.1
+    package static let minFactor = 0.1
     /// The most steps of a ramp: a step of 2 % is less than the unevenness of balancing anyway.
-    private static let steps = 50
+    private static let maxSteps = 50
     /// The shortest step: after each one all event loops must read a new table.
-    private static let shortestStep = Duration.milliseconds(200)
+    private static let minStepInterval = Duration.milliseconds(200)
 
     /// How long the ramp takes, above 0.
     package var window: Duration
@@ -23,7 +23,7 @@ package struct SlowStartRamp: Sendable, Equatable {
     /// A nil `upSince` counts as warmed up, and one in the future counts as `now`.
     package func factor(upSince: Duration?, now: Duration) -> Double {
         guard let upSince, window > .zero else { return 1 }
-        return min(1, max(Self.smallest, (now - upSince) / window))
+        return min(1, max(Self.minFactor, (now - upSince) / window))
     }
 
     /// When the multiplier should next be recomputed, no later than the end of the ramp.
@@ -35,8 +35,8 @@ package struct SlowStartRamp: Sendable, Equatable {
         let start = min(upSince, now)
         let end = start + window
         guard now < end else { return nil }
-        let flat = start + window * Self.smallest
+        let flat = start + window * Self.minFactor
         guard now >= flat else { return flat }
-        return min(end, now + max(window / Self.steps, Self.shortestStep))
+        return min(end, now + max(window / Self.maxSteps, Self.minStepInterval))
     }
 }

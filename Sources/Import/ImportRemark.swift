@@ -14,13 +14,13 @@ package struct ImportRemark: Hashable, Sendable {
     /// The severity, most severe first.
     package enum Kind: Int, Sendable, Comparable {
         /// The directive restricted access, so the requests that it protected are now denied.
-        case refused
+        case denied
         /// Requests that depend on the directive now get a 501.
-        case unserved
+        case returns501
         /// A referenced file is missing on this host.
-        case absent
+        case fileMissing
         /// The directive is not imported.
-        case missing
+        case notImported
         /// The directive is imported, but behaves differently.
         case changed
         /// The behavior is built into Apus or does not apply.
@@ -43,7 +43,7 @@ package struct ImportRemark: Hashable, Sendable {
 /// Collects remarks while files are read.
 final class RemarkCollector {
     private(set) var all: [ImportRemark] = []
-    private var seen: Set<ImportRemark> = []
+    private var seenRemarks: Set<ImportRemark> = []
 
     /// Adds a remark, and returns the comment to write in the directive's place.
     @discardableResult
@@ -54,10 +54,10 @@ final class RemarkCollector {
     /// Adds the remarks of one block, and returns the comments to write there: one line for all with the same advice.
     func add(_ remarks: [ImportRemark]) -> [String] {
         let remarks = remarks.map(\.truncated)
-        for remark in remarks where seen.insert(remark).inserted { all.append(remark) }
+        for remark in remarks where seenRemarks.insert(remark).inserted { all.append(remark) }
         return RemarkGroup.groups(of: remarks.filter { $0.kind != .unneeded }).map { group in
             let file = group.first.position.file.split(separator: "/").last ?? ""
-            let word = [.refused: "denied; ", .unserved: "returns 501; "][group.first.kind] ?? ""
+            let word = [.denied: "denied; ", .returns501: "returns 501; "][group.first.kind] ?? ""
             return "\(file):\(group.first.position.line): \(group.directives): \(word)\(group.first.advice)"
         }
     }
@@ -66,14 +66,14 @@ final class RemarkCollector {
 /// Remarks that give the same advice for several directives.
 struct RemarkGroup {
     var first: ImportRemark
-    private var others: [ImportRemark] = []
+    private var otherRemarks: [ImportRemark] = []
 
     /// The directives as a comma-separated list.
     ///
     /// All but the first omit their arguments.
     var directives: String {
         var names = [first.directive]
-        for other in others {
+        for other in otherRemarks {
             let name = "\(other.name) (\(other.position.line))"
             if !names.contains(name) { names.append(name) }
         }
@@ -87,7 +87,7 @@ struct RemarkGroup {
         for remark in remarks {
             let key = "\(remark.kind) \(remark.position.file) \(remark.advice)"
             if let index = indices[key] {
-                groups[index].others.append(remark)
+                groups[index].otherRemarks.append(remark)
             } else {
                 indices[key] = groups.count
                 groups.append(Self(first: remark))
@@ -101,7 +101,7 @@ struct RemarkGroup {
 
 extension [ImportRemark] {
     /// The report for standard error: problems first, then directives that need no action.
-    package var lines: [String] {
+    package var reportLines: [String] {
         let reported = RemarkGroup.groups(of: filter { $0.kind != .unneeded }).map { group in
             "\(group.first.position): \(group.first.kind.text): \(group.directives): \(group.first.advice)"
         }
@@ -134,10 +134,10 @@ extension ImportRemark {
 extension ImportRemark.Kind {
     fileprivate var text: String {
         switch self {
-        case .refused: "now denied"
-        case .unserved: "now returns 501"
-        case .absent: "file missing"
-        case .missing: "not imported"
+        case .denied: "now denied"
+        case .returns501: "now returns 501"
+        case .fileMissing: "file missing"
+        case .notImported: "not imported"
         case .changed: "different"
         case .unneeded: "not needed"
         }

@@ -39,13 +39,13 @@ package struct Importer {
     /// Imports configuration files, which must all be for the same product.
     ///
     /// `product`: Overrides detection. `host`: The target host, if the Apus package is installed there.
-    package func outcome(
+    package func importFiles(
         of paths: [String],
         for product: SourceProduct? = nil,
         on host: PackagedHost? = nil
     ) throws(Failure) -> Outcome {
         var files: [SourceFile] = []
-        for path in paths { files.append(try file(path)) }
+        for path in paths { files.append(try readSourceFile(path)) }
         guard let product = product ?? files.lazy.compactMap({ SourceProduct.detect($0.text) }).first else {
             throw Failure(lines: [
                 "\(paths.first ?? "-"):1: error: not recognized as nginx, HAProxy or Envoy; specify --from"
@@ -54,9 +54,9 @@ package struct Importer {
         let remarks = RemarkCollector()
         var site: ImportedConfig
         switch product {
-        case .nginx: site = try NginxImporter(environment: environment, remarks: remarks).site(of: files)
-        case .haproxy: site = try HAProxyImporter(environment: environment, remarks: remarks).site(of: files)
-        case .envoy: site = try EnvoyImporter(remarks: remarks).site(of: files)
+        case .nginx: site = try NginxImporter(environment: environment, remarks: remarks).importConfig(of: files)
+        case .haproxy: site = try HAProxyImporter(environment: environment, remarks: remarks).importConfig(of: files)
+        case .envoy: site = try EnvoyImporter(remarks: remarks).importConfig(of: files)
         }
         site.trustDownstreamProxies(remarks, of: product.name)
         site.omitMissingFiles(environment, remarks, of: FilePosition(file: files[0].name, line: 1))
@@ -82,11 +82,12 @@ package struct Importer {
         )
     }
 
-    private func file(_ path: String) throws(Failure) -> SourceFile {
+    private func readSourceFile(_ path: String) throws(Failure) -> SourceFile {
         do throws(UnreadableFile) {
             return SourceFile(name: path, bytes: try environment.bytes(of: path))
         } catch {
-            let reason = if case .failure(let reason) = error { reason } else { "is a directory; specify its files instead" }
+            let reason =
+                if case .failure(let reason) = error { reason } else { "is a directory; specify its files instead" }
             throw Failure(lines: ["\(path):1: error: cannot be read: \(reason)"])
         }
     }

@@ -10,7 +10,7 @@ package final class IngressController: Sendable {
         /// Replaces backend lists by name.
         ///
         /// A nil value removes the list.
-        package var supply: @Sendable ([String: [BackendListEntry]?]) -> Void
+        package var supplyBackendLists: @Sendable ([String: [BackendListEntry]?]) -> Void
         /// Applies routes, pools and certificates.
         ///
         /// Returns false if the call must be retried.
@@ -27,12 +27,12 @@ package final class IngressController: Sendable {
         package init(
             name: String,
             fileConfiguration: @escaping @Sendable () -> Configuration,
-            supply: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
+            supplyBackendLists: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
             apply: @escaping @Sendable (SourceState) async -> Bool,
             diagnostics: @escaping @Sendable () -> [FragmentError]
         ) {
-            (self.name, self.fileConfiguration, self.supply, self.apply, self.diagnostics) = (
-                name, fileConfiguration, supply, apply, diagnostics
+            (self.name, self.fileConfiguration, self.supplyBackendLists, self.apply, self.diagnostics) = (
+                name, fileConfiguration, supplyBackendLists, apply, diagnostics
             )
         }
     }
@@ -40,29 +40,29 @@ package final class IngressController: Sendable {
     /// Validation functions from modules that this one does not depend on.
     package struct Validators: Sendable {
         /// Returns the error in a PCRE2 regex, if any.
-        var regex: @Sendable (String) -> String?
-        var isUsable: @Sendable (SuppliedCertificate) -> Bool
+        var checkRegex: @Sendable (String) -> String?
+        var isCertificateUsable: @Sendable (SuppliedCertificate) -> Bool
 
         package init(
-            regex: @escaping @Sendable (String) -> String?,
-            isUsable: @escaping @Sendable (SuppliedCertificate) -> Bool
+            checkRegex: @escaping @Sendable (String) -> String?,
+            isCertificateUsable: @escaping @Sendable (SuppliedCertificate) -> Bool
         ) {
-            (self.regex, self.isUsable) = (regex, isUsable)
+            (self.checkRegex, self.isCertificateUsable) = (checkRegex, isCertificateUsable)
         }
     }
 
     private struct State {
         /// The ports in use, by the key of each Service that they depend on.
-        var ports: [String: Set<ServicePort>] = [:]
+        var portsByService: [String: Set<ServicePort>] = [:]
         /// The Service ports that the latest translation uses.
         ///
         /// `obsoletePorts` has those that only older pools use.
-        var needed = ShardedTable<KubernetesTranslation.PortUse>()
-        var unneeded: Set<ServicePort> = []
+        var requiredPorts = ShardedTable<KubernetesTranslation.CountedPort>()
+        var obsoletePorts: Set<ServicePort> = []
         /// The keys of the served Ingresses.
         ///
         /// Nil until the first configuration is applied.
-        var served: ShardedTable<String>?
+        var servedIngressKeys: ShardedTable<String>?
         /// Pending API writes for the active Gateways and routes.
         var writes: [any PendingWrite] = []
         /// The last failure to write a status or event, and how long to report it.
@@ -70,29 +70,29 @@ package final class IngressController: Sendable {
     }
 
     /// The interval between checks for changes.
-    private static let interval = Duration.milliseconds(50)
+    private static let pollInterval = Duration.milliseconds(50)
     /// After applying routes, wait this multiple of the time taken, to batch further changes.
     private static let batchDelayFactor = 16
     private static let maxBatchDelay = Duration.seconds(5)
 
     private let source: KubernetesSource
     private let server: KubernetesClient
-    private let checks: Validators
+    private let validators: Validators
     private let store = ObjectStore()
     private let watches: [any ResourceWatch]
-    private let kinds: [String]
+    private let watchedKinds: [String]
     private let state = Mutex(State())
 
-    package init(_ source: KubernetesSource, server: KubernetesClient, checks: Validators) {
-        (self.source, self.server, self.checks) = (source, server, checks)
+    package init(_ source: KubernetesSource, server: KubernetesClient, validators: Validators) {
+        (self.source, self.server, self.validators) = (source, server, validators)
         watches = source.watches(into: store)
-        kinds = watches.map(\.name)
+        watchedKinds = watches.map(\.name)
     }
 
     /// Whether the objects have been applied, with a description of the sync state.
     package var readiness: (isReady: Bool, detail: String) {
-        let problem = store.problem.map { "the API server \($0)" }
-        guard state.withLock({ $0.served != nil }) else { return (false, problem ?? "reading the objects") }
+        let problem = store.watchError.map { "the API server \($0)" }
+        guard state.withLock({ $0.servedIngressKeys != nil }) else { return (false, problem ?? "reading the objects") }
         return (true, problem.map { "using the last known state; \($0)" } ?? "up to date")
     }
 
@@ -103,7 +103,7 @@ package final class IngressController: Sendable {
         } catch {
             return SourceState(watchError: "the API server \(error.message)")
         }
-        var translator = ObjectTranslator(source, checks: checks)
+        var translator = ObjectTranslator(source, checks: validators)
         let listeners = IngressRouteBuilder.Listener.all(of: fileConfiguration)
         var state = translator.translate(store.objects, after: ObjectChanges(), for: listeners).state
         state.watchError = problem
@@ -113,12 +113,13 @@ package final class IngressController: Sendable {
     /// Runs the controller until the task is cancelled.
     package func run(for node: NodeCallbacks) async {
         // API requests end only by timeout, so use unstructured tasks that shutdown does not wait for.
-        let requests = watches.map { watch in Task { await watch.run(self.server) } } + [Task { await report(node) }]
+        let requests =
+            watches.map { watch in Task { await watch.run(self.server) } } + [Task { await runReporter(node) }]
         defer { for task in requests { task.cancel() } }
         await withTaskGroup(of: Void.self) { group in
             group.addTask { await self.translate(for: node) }
             group.addTask { await self.copyFromMembers(node) }
-            while await Self.sleep(Self.interval) { self.supplyChanges(to: node) }
+            while await Self.sleep(Self.pollInterval) { self.supplyChanges(to: node) }
         }
     }
 
@@ -128,12 +129,12 @@ package final class IngressController: Sendable {
     // MARK: Routes
 
     private func translate(for node: NodeCallbacks) async {
-        var translator = ObjectTranslator(source, checks: checks)
+        var translator = ObjectTranslator(source, checks: validators)
         var applied: (state: SourceState, listeners: [IngressRouteBuilder.Listener], mayWrite: Bool)?
-        var delay = Self.interval
+        var delay = Self.pollInterval
         while await Self.sleep(delay) {
-            delay = Self.interval
-            guard store.hasSynced(kinds) else { continue }
+            delay = Self.pollInterval
+            guard store.hasSynced(watchedKinds) else { continue }
             let (listeners, problem) = (IngressRouteBuilder.Listener.all(of: node.fileConfiguration()), self.problem)
             let mayWrite = hasAllGatewayKinds
             let changes = store.update { $0.takeChanges() }
@@ -148,10 +149,14 @@ package final class IngressController: Sendable {
             supplyNewPorts(outcome.ports, node)
             if added == applied?.state ? true : await node.apply(added) {
                 let isFirst = state.withLock { state in
-                    defer { (state.served, state.writes) = (outcome.served, mayWrite ? outcome.writes : []) }
-                    return state.served == nil
+                    defer {
+                        (state.servedIngressKeys, state.writes) = (
+                            outcome.servedIngressKeys, mayWrite ? outcome.writes : []
+                        )
+                    }
+                    return state.servedIngressKeys == nil
                 }
-                forgetUnneeded(node)
+                removeObsoleteLists(node)
                 applied = (added, listeners, mayWrite)
                 if !isFirst { delay = min(max(delay, (.now - began) * Self.batchDelayFactor), Self.maxBatchDelay) }
             } else {
@@ -161,12 +166,12 @@ package final class IngressController: Sendable {
     }
 
     private var problem: String? {
-        if let problem = store.problem { return "the API server \(problem); using the last known state" }
+        if let problem = store.watchError { return "the API server \(problem); using the last known state" }
         if let (text, until) = state.withLock({ $0.writeProblem }), until > .now {
             return "the API server \(text); statuses or events are not written"
         }
         // A cluster without Gateway API is normal, but missing RBAC permissions are an error.
-        let forbidden = store.rejections.filter { $0.value.status == 403 }.min { $0.key < $1.key }
+        let forbidden = store.unavailableKindErrors.filter { $0.value.status == 403 }.min { $0.key < $1.key }
         return forbidden.map { "the API server \($0.value.message); Gateways are not kept up to date" }
     }
 
@@ -175,45 +180,45 @@ package final class IngressController: Sendable {
     /// With partial data, statuses would be wrong and Services deleted.
     private var hasAllGatewayKinds: Bool {
         // Releases of Gateway API before 1.1 have no GRPCRoute.
-        source.gateways != nil && store.isLive(kinds)
-            && store.rejections.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
+        source.gateways != nil && store.isLive(watchedKinds)
+            && store.unavailableKindErrors.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
     }
 
     // MARK: Backends
 
     /// Supplies the backend lists of newly used ports.
-    private func supplyNewPorts(_ ports: ShardedTable<KubernetesTranslation.PortUse>, _ node: NodeCallbacks) {
+    private func supplyNewPorts(_ ports: ShardedTable<KubernetesTranslation.CountedPort>, _ node: NodeCallbacks) {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
             let objects = store.objects
-            for name in ports.names(differingFrom: state.needed) {
+            for name in ports.names(differingFrom: state.requiredPorts) {
                 guard let port = ports[name]?.port else {
-                    if let former = state.needed[name] { state.unneeded.insert(former.port) }
+                    if let former = state.requiredPorts[name] { state.obsoletePorts.insert(former.port) }
                     continue
                 }
-                state.unneeded.remove(port)
-                guard state.ports[port.service]?.contains(port) != true else { continue }
-                for service in port.services { state.ports[service, default: []].insert(port) }
+                state.obsoletePorts.remove(port)
+                guard state.portsByService[port.service]?.contains(port) != true else { continue }
+                for service in port.services { state.portsByService[service, default: []].insert(port) }
                 lists[name] = port.backends(in: objects, by: source)
             }
-            state.needed = ports
-            if !lists.isEmpty { node.supply(lists) }
+            state.requiredPorts = ports
+            if !lists.isEmpty { node.supplyBackendLists(lists) }
         }
     }
 
     /// Removes the backend lists that no active pool needs.
-    private func forgetUnneeded(_ node: NodeCallbacks) {
+    private func removeObsoleteLists(_ node: NodeCallbacks) {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
-            for port in state.unneeded {
+            for port in state.obsoletePorts {
                 for service in port.services {
-                    state.ports[service]?.remove(port)
-                    if state.ports[service]?.isEmpty == true { state.ports[service] = nil }
+                    state.portsByService[service]?.remove(port)
+                    if state.portsByService[service]?.isEmpty == true { state.portsByService[service] = nil }
                 }
                 lists[port.name] = .some(nil)
             }
-            state.unneeded = []
-            if !lists.isEmpty { node.supply(lists) }
+            state.obsoletePorts = []
+            if !lists.isEmpty { node.supplyBackendLists(lists) }
         }
     }
 
@@ -221,23 +226,24 @@ package final class IngressController: Sendable {
     private func supplyChanges(to node: NodeCallbacks) {
         // Under the lock, so that no older list overtakes a newer one.
         state.withLock { state in
-            let lists = store.update { [ports = state.ports] objects in
+            let lists = store.update { [ports = state.portsByService] objects in
                 defer { objects.changedServices = [] }
                 let changed = objects.changedServices.flatMap { ports[$0] ?? [] }
                 return changed.map { ($0.name, Optional($0.backends(in: objects, by: source))) }
             }
-            if !lists.isEmpty { node.supply(Dictionary(lists) { $1 }) }
+            if !lists.isEmpty { node.supplyBackendLists(Dictionary(lists) { $1 }) }
         }
     }
 
     // MARK: Reports
 
-    private func report(_ node: NodeCallbacks) async {
+    private func runReporter(_ node: NodeCallbacks) async {
         var reporter = IngressReporter(source)
         while await Self.sleep(.seconds(1)) {
-            guard store.isLive(kinds), case (let served?, let writes) = state.withLock({ ($0.served, $0.writes) })
+            guard store.isLive(watchedKinds),
+                case (let served?, let writes) = state.withLock({ ($0.servedIngressKeys, $0.writes) })
             else { continue }
-            let due = reporter.dueReports(
+            let due = reporter.dueWrites(
                 served: Array(served),
                 writes: writes,
                 diagnostics: node.diagnostics(),
@@ -245,7 +251,7 @@ package final class IngressController: Sendable {
             )
             guard !due.isEmpty else { continue }
             // The in-sync member with the lowest name writes. Two writers during a partition are harmless.
-            guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
+            guard await !queryMemberFreshness(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
                 _ = await Self.sleep(.seconds(4))
                 continue
             }
@@ -275,13 +281,13 @@ extension IngressController {
     ///
     /// Returns nil for unrelated queries, or before the first sync.
     package func respond(_ query: [UInt8]) -> [UInt8]? {
-        guard query.starts(with: Self.queryPrefix.utf8), store.hasSynced(kinds) else { return nil }
+        guard query.starts(with: Self.queryPrefix.utf8), store.hasSynced(watchedKinds) else { return nil }
         let words = String(decoding: query.dropFirst(Self.queryPrefix.utf8.count), as: UTF8.self).split(separator: " ")
-        guard let kind = words.first else { return [(store.isLive(kinds) ? Freshness.live : .stale).rawValue] }
-        return watches.first { $0.name == kind }?.page(after: words.dropFirst().joined())
+        guard let kind = words.first else { return [(store.isLive(watchedKinds) ? Freshness.live : .stale).rawValue] }
+        return watches.first { $0.name == kind }?.encodePage(after: words.dropFirst().joined())
     }
 
-    private func members(_ node: NodeCallbacks) async -> [String: Freshness] {
+    private func queryMemberFreshness(_ node: NodeCallbacks) async -> [String: Freshness] {
         await node.queryMembers?(Array(Self.queryPrefix.utf8), nil).compactMapValues {
             $0.first.flatMap(Freshness.init)
         } ?? [:]
@@ -292,15 +298,15 @@ extension IngressController {
         guard let queryMembers = node.queryMembers else { return }
         // Give an unresponsive API server a few seconds at startup.
         let deadline = ContinuousClock.now + .seconds(3)
-        while await Self.sleep(store.hasSynced(kinds) ? .seconds(10) : .milliseconds(500)) {
-            let isKnown = store.hasSynced(kinds)
-            guard !store.isLive(kinds), store.problem != nil || !isKnown && .now > deadline else { continue }
-            let useful = await members(node).filter { !isKnown || $0.value == .live }
+        while await Self.sleep(store.hasSynced(watchedKinds) ? .seconds(10) : .milliseconds(500)) {
+            let isKnown = store.hasSynced(watchedKinds)
+            guard !store.isLive(watchedKinds), store.watchError != nil || !isKnown && .now > deadline else { continue }
+            let useful = await queryMemberFreshness(node).filter { !isKnown || $0.value == .live }
             guard let member = useful.shuffled().max(by: { $0.value.rawValue < $1.value.rawValue })?.key else {
                 continue
             }
             for watch in watches {
-                let isCopied = await watch.copy {
+                let isCopied = await watch.copyFromMember {
                     await queryMembers(Array("\(Self.queryPrefix) \(watch.name) \($0)".utf8), member)[member]
                 }
                 if !isCopied { break }

@@ -4,7 +4,7 @@ import Glibc
 final class FileDescriptorSink: LogSink {
     /// The most bytes in one write to anything but a file: a pipe accepts that many either completely or not at all (PIPE_BUF of
     /// pipe(7)), so the lines of several processes do not mix.
-    private static let atomicWriteMax = 4_096
+    private static let maxAtomicWrite = 4_096
 
     private enum Kind {
         /// A file, which accepts everything at once.
@@ -24,7 +24,7 @@ final class FileDescriptorSink: LogSink {
     private var ownsDescriptor = true
     private var kind = Kind.file
     /// The file's length after a failed write; -1 while it does not matter.
-    private var length: off_t = -1
+    private var lengthAtFailure: off_t = -1
 
     /// Appends to a file, which is created if necessary.
     init(path: String) {
@@ -72,7 +72,7 @@ final class FileDescriptorSink: LogSink {
         self.close()
         self.descriptor = new
         self.ownsDescriptor = true
-        self.length = -1
+        self.lengthAtFailure = -1
         self.detectKind()
     }
 
@@ -97,7 +97,9 @@ final class FileDescriptorSink: LogSink {
     func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let part = self.kind == .file ? bytes : Self.wholeLines(bytes)
         // Only an inherited descriptor can block; those opened here are in non-blocking mode.
-        if !self.ownsDescriptor, self.kind == .pipe || self.kind == .terminal, !self.isWritable { return self.whenFull }
+        if !self.ownsDescriptor, self.kind == .pipe || self.kind == .terminal, !self.isWritable {
+            return self.resultWhenFull
+        }
         let count =
             self.kind == .socket
             ? send(self.descriptor, part.baseAddress, part.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
@@ -105,19 +107,19 @@ final class FileDescriptorSink: LogSink {
         guard count < 0 else { return .wrote(count) }
         switch errno {
         case EINTR: return .wrote(0)
-        case EAGAIN: return self.whenFull
+        case EAGAIN: return self.resultWhenFull
         case let code:
-            self.length = self.currentLength
+            self.lengthAtFailure = self.currentLength
             return .failed(code)
         }
     }
 
-    private var whenFull: LogWriteResult { self.kind == .terminal ? .busy : .full(self.descriptor) }
+    private var resultWhenFull: LogWriteResult { self.kind == .terminal ? .busy : .full(self.descriptor) }
 
     /// As many whole lines as fit in one write, or a part of a long line.
     private static func wholeLines(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        guard bytes.count > self.atomicWriteMax else { return bytes }
-        let part = bytes[..<self.atomicWriteMax]
+        guard bytes.count > self.maxAtomicWrite else { return bytes }
+        let part = bytes[..<self.maxAtomicWrite]
         let end = part.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? part.endIndex
         return UnsafeRawBufferPointer(rebasing: bytes[..<end])
     }
@@ -131,7 +133,7 @@ final class FileDescriptorSink: LogSink {
     func continuation() -> LineContinuation {
         guard self.kind == .file else { return .rewrite }
         // Another process may have appended to the file after the incomplete line.
-        return self.length >= 0 && self.length == self.currentLength ? .rest : .rewriteOnNewLine
+        return self.lengthAtFailure >= 0 && self.lengthAtFailure == self.currentLength ? .rest : .rewriteOnNewLine
     }
 
     private var currentLength: off_t {

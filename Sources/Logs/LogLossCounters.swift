@@ -24,7 +24,7 @@ package final class LogLossCounters: Sendable {
     /// The totals so far.
     package var current: Losses { self.losses.withLock { $0 } }
 
-    func dropped(chunks: Int, bytes: Int) {
+    func recordDropped(chunks: Int, bytes: Int) {
         guard chunks > 0 else { return }
         self.losses.withLock { losses in
             losses.chunks &+= UInt64(chunks)
@@ -32,7 +32,7 @@ package final class LogLossCounters: Sendable {
         }
     }
 
-    func failed() {
+    func recordFailure() {
         self.losses.withLock { $0.failures &+= 1 }
     }
 }

@@ -19,19 +19,19 @@ extension LogOutput.Destination {
 
     /// Returns the maximum line length for this destination, including the line feed.
     ///
-    /// - Parameter messageMax: The configured message size limit, or nil for the consumer's default.
+    /// - Parameter maxMessage: The configured message size limit, or nil for the consumer's default.
     /// - Returns: The length in bytes that keeps a message and its header within the limit.
-    package func lineMax(_ messageMax: Int?) -> Int {
+    package func maxLine(_ maxMessage: Int?) -> Int {
         switch self {
         case .syslog(let server, _):
-            let size = messageMax ?? SizeLimits.syslog
+            let size = maxMessage ?? SizeLimits.syslog
             let isDatagram = if case .tcp = server.address { false } else { true }
             let header = SyslogFormatter(server, hasSeverities: false).headerSize
             // The line feed is not sent.
             return (isDatagram ? min(size, SizeLimits.datagram) : size) - header + 1
-        case .file(let path): return messageMax ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
+        case .file(let path): return maxMessage ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
         case .descriptor(let descriptor):
-            return messageMax ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.output)
+            return maxMessage ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.output)
         // The journal limits each field separately.
         case .journal: return .max
         }

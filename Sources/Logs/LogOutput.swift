@@ -30,16 +30,16 @@ package final class LogOutput: Sendable {
     ///
     /// - Parameters:
     ///   - destination: Where to write.
-    ///   - bytesMax: The queue size, beyond which the oldest lines are dropped.
+    ///   - maxBytes: The queue size, beyond which the oldest lines are dropped.
     ///   - counts: The counters for dropped output.
     ///   - gapNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
         _ destination: Destination,
-        bytesMax: Int,
+        maxBytes: Int,
         counts: LogLossCounters,
         gapNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
-        self.queue = LogQueue(bytesMax: bytesMax, reportsGaps: gapNotice != nil, counts: counts)
+        self.queue = LogQueue(maxBytes: maxBytes, reportsGaps: gapNotice != nil, counts: counts)
         self.thread = .shared
         let sink: any LogSink =
             switch destination {

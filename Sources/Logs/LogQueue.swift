@@ -6,7 +6,7 @@ import Synchronization
 /// of a node show how it ended.
 final class LogQueue: Sendable {
     /// The most queued bytes while nothing can be written: a full disk may stay full for long, and memory is needed for traffic.
-    static let failingBytesMax = 1 << 20
+    static let maxFailingBytes = 1 << 20
 
     /// The next step for the writing thread.
     enum NextStep {
@@ -19,24 +19,24 @@ final class LogQueue: Sendable {
         case idle
     }
 
-    private enum Ending { case no, whenWritten, now }
+    private enum CloseMode { case no, whenWritten, now }
 
     private struct State {
-        var waiting = LogChunkQueue()
+        var pendingChunks = LogChunkQueue()
         /// The unwritten bytes of the current chunk.
         var inProgressBytes = 0
         /// The number of chunks dropped since the last notice.
-        var gap = 0
+        var unreportedDropCount = 0
         var isOpen = false
         /// Why nothing can be written; nil when there is no problem.
         var errorMessage: String?
         var isReopenWanted = false
         /// Why reopening the file after rotation failed, if it did.
         var reopenError: String?
-        var ending = Ending.no
+        var closeMode = CloseMode.no
     }
 
-    private let bytesMax: Int
+    private let maxBytes: Int
     private let reportsGaps: Bool
     private let counts: LogLossCounters
     private let state = Mutex(State())
@@ -44,8 +44,8 @@ final class LogQueue: Sendable {
     /// Creates an empty queue.
     ///
     /// If `reportsGaps`, a notice is logged where lines were dropped.
-    init(bytesMax: Int, reportsGaps: Bool, counts: LogLossCounters) {
-        self.bytesMax = bytesMax
+    init(maxBytes: Int, reportsGaps: Bool, counts: LogLossCounters) {
+        self.maxBytes = maxBytes
         self.reportsGaps = reportsGaps
         self.counts = counts
     }
@@ -56,15 +56,15 @@ final class LogQueue: Sendable {
     func append(_ chunk: [UInt8]) {
         // Dropped text is freed after the lock was released, because event loops may wait for the lock.
         let dropped = self.state.withLock { state -> [[UInt8]] in
-            guard state.ending == .no else { return [chunk] }
-            state.waiting.append(chunk)
+            guard state.closeMode == .no else { return [chunk] }
+            state.pendingChunks.append(chunk)
             return self.trim(&state)
         }
-        self.count(dropped)
+        self.countDropped(dropped)
     }
 
     /// Bytes that are still to be written.
-    var unwrittenBytes: Int { self.state.withLock { $0.waiting.byteCount + $0.inProgressBytes } }
+    var unwrittenBytes: Int { self.state.withLock { $0.pendingChunks.byteCount + $0.inProgressBytes } }
 
     /// Why nothing can be written; nil when it can.
     var errorMessage: String? { self.state.withLock { $0.errorMessage } }
@@ -82,14 +82,14 @@ final class LogQueue: Sendable {
     /// Ends the queue, after writing the queued text or without it.
     func end(dropsRest: Bool) {
         let (dropped, inProgressBytes) = self.state.withLock { state -> ([[UInt8]], Int) in
-            guard state.ending != .now else { return ([], 0) }
-            state.ending = dropsRest ? .now : .whenWritten
+            guard state.closeMode != .now else { return ([], 0) }
+            state.closeMode = dropsRest ? .now : .whenWritten
             guard dropsRest else { return ([], 0) }
             defer { state.inProgressBytes = 0 }
-            return (state.waiting.removeAll(), state.inProgressBytes)
+            return (state.pendingChunks.removeAll(), state.inProgressBytes)
         }
-        self.count(dropped)
-        if inProgressBytes > 0 { self.counts.dropped(chunks: 1, bytes: inProgressBytes) }
+        self.countDropped(dropped)
+        if inProgressBytes > 0 { self.counts.recordDropped(chunks: 1, bytes: inProgressBytes) }
     }
 
     // MARK: For the thread that writes
@@ -99,22 +99,22 @@ final class LogQueue: Sendable {
     /// Call this when the previous chunk is finished.
     func next() -> NextStep {
         self.state.withLock { state in
-            if self.reportsGaps, state.gap > 0, state.ending != .now {
-                defer { state.gap = 0 }
+            if self.reportsGaps, state.unreportedDropCount > 0, state.closeMode != .now {
+                defer { state.unreportedDropCount = 0 }
                 // The notice's length is not known yet. Any positive number marks a write in progress.
                 state.inProgressBytes = 1
-                return .reportGap(state.gap)
+                return .reportGap(state.unreportedDropCount)
             }
-            if let chunk = state.waiting.takeFirst() {
+            if let chunk = state.pendingChunks.takeFirst() {
                 state.inProgressBytes = chunk.count
                 return .write(chunk)
             }
-            return state.ending == .no ? .idle : .close
+            return state.closeMode == .no ? .idle : .close
         }
     }
 
     /// Whether the file must be opened again; true once for each request.
-    func takeReopen() -> Bool {
+    func takeReopenRequest() -> Bool {
         self.state.withLock { state in
             defer { state.isReopenWanted = false }
             return state.isReopenWanted
@@ -122,10 +122,10 @@ final class LogQueue: Sendable {
     }
 
     /// Whether no more text is accepted.
-    var isEnding: Bool { self.state.withLock { $0.ending != .no } }
+    var isEnding: Bool { self.state.withLock { $0.closeMode != .no } }
 
     /// Whether the queue was closed without flushing.
-    var isAborted: Bool { self.state.withLock { $0.ending == .now } }
+    var isAborted: Bool { self.state.withLock { $0.closeMode == .now } }
 
     /// Records that the destination is open and clears any error.
     func opened() {
@@ -137,7 +137,7 @@ final class LogQueue: Sendable {
     }
 
     /// Records a successful write, which also clears any error.
-    func progressed(unwritten: Int) {
+    func recordProgress(unwritten: Int) {
         self.state.withLock { state in
             state.inProgressBytes = unwritten
             state.errorMessage = nil
@@ -145,40 +145,41 @@ final class LogQueue: Sendable {
     }
 
     /// Records a failure to open or write.
-    func failed(_ errorMessage: String, unwritten: Int) {
-        self.counts.failed()
+    func recordFailure(_ errorMessage: String, unwritten: Int) {
+        self.counts.recordFailure()
         let dropped = self.state.withLock { state -> [[UInt8]] in
             state.inProgressBytes = unwritten
             state.errorMessage = errorMessage
             return self.trim(&state)
         }
-        self.count(dropped)
+        self.countDropped(dropped)
     }
 
     /// Records that reopening failed and the old file stays in use.
     func reopenFailed(_ errorMessage: String) {
-        self.counts.failed()
+        self.counts.recordFailure()
         self.state.withLock { $0.reopenError = errorMessage }
     }
 
     /// Records that the rest of the current chunk was dropped.
     func droppedChunk(unwritten: Int) {
-        self.counts.dropped(chunks: 1, bytes: unwritten)
+        self.counts.recordDropped(chunks: 1, bytes: unwritten)
         self.state.withLock { $0.inProgressBytes = 0 }
     }
 
     private func trim(_ state: inout State) -> [[UInt8]] {
-        let max = state.errorMessage == nil ? self.bytesMax : min(self.bytesMax, Self.failingBytesMax)
+        let max = state.errorMessage == nil ? self.maxBytes : min(self.maxBytes, Self.maxFailingBytes)
         var dropped: [[UInt8]] = []
-        while state.waiting.byteCount + state.inProgressBytes > max, let oldest = state.waiting.takeFirst() {
+        while state.pendingChunks.byteCount + state.inProgressBytes > max, let oldest = state.pendingChunks.takeFirst()
+        {
             dropped.append(oldest)
         }
-        state.gap += dropped.count
+        state.unreportedDropCount += dropped.count
         return dropped
     }
 
-    private func count(_ dropped: [[UInt8]]) {
-        self.counts.dropped(chunks: dropped.count, bytes: dropped.reduce(0) { $0 + $1.count })
+    private func countDropped(_ dropped: [[UInt8]]) {
+        self.counts.recordDropped(chunks: dropped.count, bytes: dropped.reduce(0) { $0 + $1.count })
     }
 }
 

@@ -41,7 +41,7 @@ final class LogWriter {
 
     /// Writes as much as is possible now; `now` is the time in nanoseconds.
     func advance(now: UInt64) -> Step {
-        if self.queue.takeReopen() { self.reopen() }
+        if self.queue.takeReopenRequest() { self.reopen() }
         if self.queue.isAborted { return self.end() }
         guard now >= self.retryAt else { return .backingOff(self.retryAt) }
         if !self.queue.isOpen || self.hasFailed {
@@ -71,7 +71,7 @@ final class LogWriter {
                 self.retryAt = now + Self.busyRetryDelay
                 return .backingOff(self.retryAt)
             case .rejected:
-                self.queue.droppedChunk(unwritten: self.unwritten)
+                self.queue.droppedChunk(unwritten: self.unwrittenByteCount)
                 self.begin([])
             case .failed(let code):
                 return self.fail(LogFailure(subject: self.sink.failureSubject, errno: code).description, now: now)
@@ -80,7 +80,7 @@ final class LogWriter {
         return .ready
     }
 
-    private var unwritten: Int { self.chunk.count - self.written }
+    private var unwrittenByteCount: Int { self.chunk.count - self.written }
 
     private func begin(_ chunk: [UInt8]) {
         self.chunk = chunk
@@ -104,7 +104,7 @@ final class LogWriter {
         }
         if case .wrote(let count) = result {
             self.written += count
-            if count > 0 { self.queue.progressed(unwritten: self.unwritten) }
+            if count > 0 { self.queue.recordProgress(unwritten: self.unwrittenByteCount) }
         }
         return result
     }
@@ -114,7 +114,7 @@ final class LogWriter {
     private func fail(_ errorMessage: String, now: UInt64) -> Step {
         self.hasFailed = true
         self.retryAt = now + Self.failureRetryDelay
-        self.queue.failed(errorMessage, unwritten: self.unwritten)
+        self.queue.recordFailure(errorMessage, unwritten: self.unwrittenByteCount)
         // An output that is being closed gives up at once, since it would not be tried again.
         guard !self.queue.isEnding else {
             self.queue.end(dropsRest: true)

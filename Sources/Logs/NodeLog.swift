@@ -11,7 +11,7 @@ package final class NodeLog: Sendable {
     package static let shared = NodeLog()
 
     /// The queue's size limit in bytes, which holds hours of messages even from a verbose node.
-    private static let bytesMax = 1 << 20
+    private static let maxBytes = 1 << 20
 
     package let recent = RecentLogMessages()
     private let counts = LogLossCounters()
@@ -20,7 +20,7 @@ package final class NodeLog: Sendable {
     private let messages: LogOutput
     private let threshold = Mutex(Logger.Level.info)
     /// The most bytes of a line in ``messages``.
-    private let lineMax: Int
+    private let maxLine: Int
     private let syslog = Mutex<Syslog?>(nil)
 
     /// A syslog server that gets the messages too.
@@ -28,7 +28,7 @@ package final class NodeLog: Sendable {
         var server: SyslogServer
         var output: LogOutput
         /// The maximum line length for the server, in bytes.
-        var lineMax: Int
+        var maxLine: Int
     }
 
     private convenience init() {
@@ -44,11 +44,11 @@ package final class NodeLog: Sendable {
         self.format = format
         let counts = self.counts
         func output(_ destination: LogOutput.Destination, _ format: NodeLogMessage.Format) -> LogOutput {
-            LogOutput(destination, bytesMax: Self.bytesMax, counts: counts) { Self.gapNotice($0, as: format) }
+            LogOutput(destination, maxBytes: Self.maxBytes, counts: counts) { Self.gapNotice($0, as: format) }
         }
         self.standardError = output(standardError, format == .journal ? .file : format)
         self.messages = format == .journal ? output(.journal(journal), format) : self.standardError
-        self.lineMax = standardError.lineMax(nil)
+        self.maxLine = standardError.maxLine(nil)
     }
 
     private static func gapNotice(_ count: Int, as format: NodeLogMessage.Format) -> [UInt8] {
@@ -72,18 +72,18 @@ package final class NodeLog: Sendable {
     ///
     /// - Parameters:
     ///   - server: The server, or nil to stop.
-    ///   - messageMax: The maximum message size, or nil for the usual server default.
-    package func setSyslogServer(_ server: SyslogServer?, messageMax: Int? = nil) {
+    ///   - maxMessage: The maximum message size, or nil for the usual server default.
+    package func setSyslogServer(_ server: SyslogServer?, maxMessage: Int? = nil) {
         let former = self.syslog.withLock { $0 }
         let new = server.map { server in
             let destination = LogOutput.Destination.syslog(server, hasSeverities: true)
             let kept = former?.server == server ? former?.output : nil
             let output =
                 kept
-                ?? LogOutput(destination, bytesMax: Self.bytesMax, counts: self.counts) {
+                ?? LogOutput(destination, maxBytes: Self.maxBytes, counts: self.counts) {
                     Self.gapNotice($0, as: .syslog)
                 }
-            return Syslog(server: server, output: output, lineMax: destination.lineMax(messageMax))
+            return Syslog(server: server, output: output, maxLine: destination.maxLine(maxMessage))
         }
         // Messages queued for the former server are still sent.
         self.syslog.withLock { $0 = new }
@@ -160,9 +160,9 @@ extension NodeLog {
                 metadata: metadata
             )
             self.nodeLog.recent.record(message)
-            self.nodeLog.messages.write(message.bytes(as: self.nodeLog.format, lineMax: self.nodeLog.lineMax))
+            self.nodeLog.messages.write(message.bytes(as: self.nodeLog.format, maxLine: self.nodeLog.maxLine))
             guard let syslog = self.nodeLog.syslog.withLock({ $0 }) else { return }
-            syslog.output.write(message.bytes(as: .syslog, lineMax: syslog.lineMax))
+            syslog.output.write(message.bytes(as: .syslog, maxLine: syslog.maxLine))
         }
     }
 }

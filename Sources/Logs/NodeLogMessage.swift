@@ -5,7 +5,7 @@ import Logging
 /// A diagnostic log message, which can be rendered in each log format.
 struct NodeLogMessage {
     /// The most bytes of a field's value in the journal; it accepts more, but no message of a node needs that.
-    private static let journalValueMax = 4_096
+    private static let maxJournalValue = 4_096
 
     var level: Logger.Level
     var label: String
@@ -28,28 +28,28 @@ struct NodeLogMessage {
 
     /// Renders the message for a ``LogOutput``.
     ///
-    /// `lineMax` is the maximum length including the line feed. The journal has separate limits.
-    func bytes(as format: Format, lineMax: Int = .max) -> [UInt8] {
+    /// `maxLine` is the maximum length including the line feed. The journal has separate limits.
+    func bytes(as format: Format, maxLine: Int = .max) -> [UInt8] {
         switch format {
-        case .file: Array((self.truncatedLine(lineMax - 1, \.fileLine) + "\n").utf8)
-        case .terminal: Array((self.truncatedLine(lineMax - 1, \.terminalLine) + "\n").utf8)
+        case .file: Array((self.truncatedLine(maxLine - 1, \.fileLine) + "\n").utf8)
+        case .terminal: Array((self.truncatedLine(maxLine - 1, \.terminalLine) + "\n").utf8)
         case .journal: self.journalFields
-        case .syslog: SyslogFormatter.line(severity: self.priority, self.truncatedLine(lineMax - 1, \.syslogLine))
+        case .syslog: SyslogFormatter.line(severity: self.priority, self.truncatedLine(maxLine - 1, \.syslogLine))
         }
     }
 
-    /// Renders a line of at most `sizeMax` bytes, truncating the longest values first.
-    private func truncatedLine(_ sizeMax: Int, _ line: (Self) -> String) -> String {
+    /// Renders a line of at most `maxSize` bytes, truncating the longest values first.
+    private func truncatedLine(_ maxSize: Int, _ line: (Self) -> String) -> String {
         let whole = TextSanitizer.sanitize(line(self))
-        guard whole.utf8.count > sizeMax else { return whole }
+        guard whole.utf8.count > maxSize else { return whole }
         let lengths = ([self.text] + self.metadata.values.map { "\($0)" }).map { TextSanitizer.sanitize($0).utf8.count }
-        let room = sizeMax - (whole.utf8.count - lengths.reduce(0, +))
+        let room = maxSize - (whole.utf8.count - lengths.reduce(0, +))
         let most = TruncationBudget.maxLength(for: lengths, in: room)
         var short = self
         short.text = TextSanitizer.sanitize(self.text, maxBytes: most)
         short.metadata = self.metadata.mapValues { .string(TextSanitizer.sanitize("\($0)", maxBytes: most)) }
         // The line may still be too long: field names are not truncated, and this format may omit a counted value.
-        return TextSanitizer.sanitize(line(short), maxBytes: sizeMax)
+        return TextSanitizer.sanitize(line(short), maxBytes: maxSize)
     }
 
     private var sortedMetadata: [(key: String, value: String)] {
@@ -113,11 +113,11 @@ struct NodeLogMessage {
     private var journalFields: [UInt8] {
         var other = self
         other.metadata["node"] = nil
-        let message = other.truncatedLine(Self.journalValueMax, \.syslogLine)
+        let message = other.truncatedLine(Self.maxJournalValue, \.syslogLine)
         var fields = [("MESSAGE", message), ("PRIORITY", "\(self.priority)"), ("SYSLOG_IDENTIFIER", "apus")]
         fields += self.sortedMetadata.map { (Self.fieldName($0.key), $0.value) }
         return fields.flatMap { name, value in
-            Array("\(name)=\(TextSanitizer.sanitize(value, maxBytes: Self.journalValueMax))\n".utf8)
+            Array("\(name)=\(TextSanitizer.sanitize(value, maxBytes: Self.maxJournalValue))\n".utf8)
         }
     }
 

@@ -13,9 +13,9 @@ package final class RecentLogMessages: Sendable {
         package var text: String
     }
 
-    static let countMax = 30
+    static let maxCount = 30
     /// The maximum length of a message in bytes.
-    private static let sizeMax = 512
+    private static let maxSize = 512
     /// The least severe level that is kept; lower ones are for debugging.
     private static let level = Logger.Level.notice
 
@@ -30,10 +30,10 @@ package final class RecentLogMessages: Sendable {
         // These messages are shown without an admin token, which client addresses require.
         var message = message
         message.metadata["client"] = nil
-        let text = TextSanitizer.sanitize(message.briefLine, maxBytes: Self.sizeMax)
+        let text = TextSanitizer.sanitize(message.briefLine, maxBytes: Self.maxSize)
         let kept = Message(time: Int64(Glibc.time(nil)), level: message.level, text: text)
         self.messages.withLock { messages in
-            if messages.count >= Self.countMax { messages.removeFirst() }
+            if messages.count >= Self.maxCount { messages.removeFirst() }
             messages.append(kept)
         }
     }

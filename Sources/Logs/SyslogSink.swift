@@ -7,16 +7,16 @@ import Glibc
 final class SyslogSink: LogSink {
     private let server: SyslogServer
     private var formatter: SyslogFormatter
-    private let lookup: SyslogHostResolver?
+    private let resolver: SyslogHostResolver?
     private var socket: CInt = -1
     private var addresses: [SocketAddressBytes] = []
     /// The address in use, or to be tried next.
     private var addressIndex = 0
     /// The number of addresses tried since the last success.
-    private var tried = 0
+    private var triedAddressCount = 0
     private var isConnecting = false
     /// The unsent rest of a message over TCP, and the length of its line.
-    private var rest: (message: ArraySlice<UInt8>, line: Int)?
+    private var unsentRemainder: (message: ArraySlice<UInt8>, line: Int)?
     private var unconfirmed = UnconfirmedDatagrams()
 
     /// Creates a sink.
@@ -28,7 +28,7 @@ final class SyslogSink: LogSink {
     init(_ server: SyslogServer, hasSeverities: Bool, at addresses: [SocketAddressBytes]? = nil) {
         self.server = server
         self.formatter = SyslogFormatter(server, hasSeverities: hasSeverities)
-        self.lookup =
+        self.resolver =
             switch server.address {
             case .unix: nil
             case .udp(let host, let port), .tcp(let host, let port):
@@ -51,7 +51,7 @@ final class SyslogSink: LogSink {
         guard self.socket < 0 else { return }
         let addresses = try self.findServer()
         if addresses != self.addresses { (self.addresses, self.addressIndex) = (addresses, 0) }
-        self.tried = 0
+        self.triedAddressCount = 0
         let code = self.openNext()
         if code != 0 { throw LogFailure(subject: "cannot reach the syslog server", errno: code) }
     }
@@ -63,7 +63,7 @@ final class SyslogSink: LogSink {
             }
             return [address]
         }
-        switch self.lookup?.result {
+        switch self.resolver?.result {
         case .found(let addresses): return addresses
         case .failed(let reason): throw LogFailure(subject: "cannot find the syslog server: \(reason)", errno: 0)
         case .inProgress, nil: throw LogFailure(subject: "the syslog server's name is being looked up", errno: EAGAIN)
@@ -75,12 +75,12 @@ final class SyslogSink: LogSink {
     /// Returns 0 or an errno.
     private func openNext() -> CInt {
         var code = EHOSTUNREACH
-        while self.tried < self.addresses.count {
+        while self.triedAddressCount < self.addresses.count {
             code = self.open(self.addresses[self.addressIndex])
             if code == 0 { return 0 }
             self.skipAddress()
         }
-        self.lookup?.refresh()
+        self.resolver?.refresh()
         return code
     }
 
@@ -107,17 +107,17 @@ final class SyslogSink: LogSink {
 
     private func skipAddress() {
         self.close()
-        self.tried += 1
+        self.triedAddressCount += 1
         self.addressIndex = (self.addressIndex + 1) % max(1, self.addresses.count)
     }
 
     /// Looks up the server again when logs are rotated, since it may have moved.
-    func reopen() { self.lookup?.invalidate() }
+    func reopen() { self.resolver?.invalidate() }
 
     func close() {
         if self.socket >= 0 { Glibc.close(self.socket) }
         self.socket = -1
-        self.rest = nil
+        self.unsentRemainder = nil
     }
 
     // MARK: Writing
@@ -170,26 +170,26 @@ final class SyslogSink: LogSink {
             guard getsockopt(self.socket, SOL_SOCKET, SO_ERROR, &code, &size) == 0, code == 0 else {
                 return .failed(code == 0 ? errno : code)
             }
-            (self.isConnecting, self.tried) = (false, 0)
+            (self.isConnecting, self.triedAddressCount) = (false, 0)
         }
         // Checks whether the server has closed the connection; otherwise the next message would be lost.
         var byte: UInt8 = 0
         if recv(self.socket, &byte, 1, CInt(MSG_DONTWAIT)) == 0 { return .failed(ECONNRESET) }
-        let (message, lineLength) = self.rest ?? (self.formatter.message(for: line)[...], length)
+        let (message, lineLength) = self.unsentRemainder ?? (self.formatter.message(for: line)[...], length)
         let count = message.withUnsafeBytes { Glibc.send(self.socket, $0.baseAddress, $0.count, CInt(MSG_NOSIGNAL)) }
         guard count >= 0 else {
             switch errno {
             case EINTR, EAGAIN:
-                self.rest = (message, lineLength)
+                self.unsentRemainder = (message, lineLength)
                 return .full(self.socket)
             case let code: return .failed(code)
             }
         }
         guard count == message.count else {
-            self.rest = (message.dropFirst(count), lineLength)
+            self.unsentRemainder = (message.dropFirst(count), lineLength)
             return .full(self.socket)
         }
-        self.rest = nil
+        self.unsentRemainder = nil
         return .wrote(lineLength)
     }
 

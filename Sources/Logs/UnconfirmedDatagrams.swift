@@ -3,7 +3,7 @@ struct UnconfirmedDatagrams {
     /// How long the ICMP error for a first datagram may take.
     private static let confirmationDelay = Duration.seconds(1)
     /// The most messages that are kept.
-    private static let countMax = 256
+    private static let maxCount = 256
 
     private var messages: [[UInt8]] = []
     /// The number of messages sent to the current address.
@@ -21,7 +21,7 @@ struct UnconfirmedDatagrams {
     /// Notes a message that was just sent for the first time.
     mutating func record(_ message: [UInt8]) {
         // Without an error for this long, the earlier messages are assumed delivered.
-        if .now - self.since > Self.confirmationDelay || self.messages.count >= Self.countMax { self.messages = [] }
+        if .now - self.since > Self.confirmationDelay || self.messages.count >= Self.maxCount { self.messages = [] }
         self.messages.append(message)
         self.sentCount = self.messages.count
     }

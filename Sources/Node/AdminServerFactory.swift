@@ -35,15 +35,17 @@ struct AdminServerFactory {
     /// Creates the admin and metrics servers.
     ///
     /// Each is nil if it has no address.
-    func servers(
+    func makeServers(
         _ sources: AdminHandlers,
         _ group: any EventLoopGroup,
         _ logger: Logger
     ) -> (admin: AdminServer?, metrics: MetricsServer?) {
-        (self.admin(sources, group, logger), self.metrics(sources, group, logger))
+        (self.makeAdminServer(sources, group, logger), self.makeMetricsServer(sources, group, logger))
     }
 
-    private func admin(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger) -> AdminServer? {
+    private func makeAdminServer(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger)
+        -> AdminServer?
+    {
         guard let endpoint = self.configuration.admin else { return nil }
         var access = self.configuration.adminAccess
         access.otherAddresses = access.otherAddresses.map { $0.forInstance(self.instance) }
@@ -58,7 +60,9 @@ struct AdminServerFactory {
         )
     }
 
-    private func metrics(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger) -> MetricsServer? {
+    private func makeMetricsServer(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger)
+        -> MetricsServer?
+    {
         self.configuration.metrics.map {
             MetricsServer(endpoint: $0.forInstance(self.instance), sources: sources, group: group, logger: logger)
         }

@@ -3,11 +3,11 @@ import NIOConcurrencyHelpers
 /// Runs async operations one at a time in FIFO order.
 final class AsyncSerialQueue: Sendable {
     /// The maximum number of queued callers.
-    private static let waitingMax = 64
+    private static let maxWaiting = 64
 
     private struct State {
         var isBusy = false
-        var waiting: [CheckedContinuation<Bool, Never>] = []
+        var waiters: [CheckedContinuation<Bool, Never>] = []
     }
 
     private let state = NIOLockedValueBox(State())
@@ -26,8 +26,8 @@ final class AsyncSerialQueue: Sendable {
                     state.isBusy = true
                     return true
                 }
-                guard state.waiting.count < Self.waitingMax else { return false }
-                state.waiting.append(continuation)
+                guard state.waiters.count < Self.maxWaiting else { return false }
+                state.waiters.append(continuation)
                 return nil
             }
             if let isIn { continuation.resume(returning: isIn) }
@@ -36,11 +36,11 @@ final class AsyncSerialQueue: Sendable {
 
     private func leave() {
         let next = self.state.withLockedValue { state in
-            if state.waiting.isEmpty {
+            if state.waiters.isEmpty {
                 state.isBusy = false
                 return nil as CheckedContinuation<Bool, Never>?
             }
-            return state.waiting.removeFirst()
+            return state.waiters.removeFirst()
         }
         next?.resume(returning: true)
     }

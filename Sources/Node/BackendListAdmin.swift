@@ -11,7 +11,7 @@ struct BackendListAdmin: Sendable {
     /// Provides each pool's backends before overrides are applied.
     let discovery: Discovery
     /// Applies changes to the data plane.
-    let reload: ConfigurationReloader
+    let reloader: ConfigurationReloader
 
     /// Returns the active additions and removals.
     func report() async -> [BackendListOverrideReport] {
@@ -38,7 +38,7 @@ struct BackendListAdmin: Sendable {
             guard await self.cluster.setOverride(subject, value: value, expiry: expiry) else {
                 return .unavailable("the node is starting or shutting down, or has too many overrides")
             }
-            await self.reload.applyBackendChanges()
+            await self.reloader.applyBackendChanges()
         }
         switch plan {
         case .setOverride, .noChange: return .done(await self.makeResponse(subject))
@@ -67,7 +67,7 @@ struct BackendListAdmin: Sendable {
         let backendOverride = await self.activeOverrides().first { $0.subject == subject }
         let earlier = await self.cluster.report().members.filter { member in
             let isLiving = member.state == .alive || member.state == .suspect
-            return isLiving && member.protocolNumber.map { $0 < GossipProtocol.additions } ?? false
+            return isLiving && member.protocolNumber.map { $0 < GossipProtocol.backendAdditions } ?? false
         }
         return BackendListResponse(
             pool: subject.pool,

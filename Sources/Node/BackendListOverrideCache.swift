@@ -11,11 +11,11 @@ final class BackendListOverrideCache: Sendable {
     }
 
     private let entries = Mutex<[String: Entry]>([:])
-    private let changed: @Sendable ([String: [BackendAddition]]) -> Void
+    private let onChange: @Sendable ([String: [BackendAddition]]) -> Void
 
     /// Creates a cache that calls `onChange` with the additions and removals of all pools after each change.
-    init(changed: @escaping @Sendable ([String: [BackendAddition]]) -> Void) {
-        self.changed = changed
+    init(onChange: @escaping @Sendable ([String: [BackendAddition]]) -> Void) {
+        self.onChange = onChange
     }
 
     /// Applies the active overrides, which must be sorted by pool.
@@ -41,7 +41,7 @@ final class BackendListOverrideCache: Sendable {
             entries = next
             return next.mapValues(\.additions)
         }
-        if let additions { self.changed(additions) }
+        if let additions { self.onChange(additions) }
     }
 }
 

@@ -6,7 +6,7 @@ extension Configuration {
     /// Returns a copy in which listeners without a socket name use the systemd socket bound to their address.
     ///
     /// The node could not bind those addresses itself, because they are in use.
-    func using(_ inherited: [InheritedSocket]) -> Self {
+    func assigningSockets(_ inherited: [InheritedSocket]) -> Self {
         var endpoints: [String: [Endpoint]] = [:]
         for socket in inherited where socket.kind == .stream {
             guard let address = ListeningSocket.boundAddress(of: socket.descriptor) else { continue }

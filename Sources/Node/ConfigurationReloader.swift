@@ -12,9 +12,9 @@ import Systemd
 /// Applies a new configuration to the running node atomically.
 final class ConfigurationReloader: Sendable {
     /// The maximum number of errors logged for a rejected configuration.
-    private static let loggedMax = 100
+    private static let maxLoggedErrors = 100
     /// A dedicated thread for parsing, so that a large configuration does not stall threads that serve requests.
-    private static let reader = {
+    private static let parserThread = {
         let thread = NIOThreadPool(numberOfThreads: 1)
         thread.start()
         return thread
@@ -29,9 +29,9 @@ final class ConfigurationReloader: Sendable {
     private let current: NIOLockedValueBox<MergedConfiguration>
     /// The errors of dynamic sources, shared with the reports.
     private let sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>
-    private let pending = NIOLockedValueBox<PendingContainerUpdate?>(nil)
+    private let pendingContainerUpdate = NIOLockedValueBox<PendingContainerUpdate?>(nil)
     /// The reason each source's last change was rejected.
-    private let rejections = NIOLockedValueBox<[FragmentSource: String]>([:])
+    private let rejectionReasonBySource = NIOLockedValueBox<[FragmentSource: String]>([:])
     private let queue = AsyncSerialQueue()
 
     /// Creates a reloader.
@@ -56,23 +56,23 @@ final class ConfigurationReloader: Sendable {
         self.readKeys = readKeys
         self.current = NIOLockedValueBox(configuration)
         self.sourceErrors = sourceErrors
-        self.report(configuration.sourceErrors, known: [])
+        self.logErrors(configuration.sourceErrors, known: [])
     }
 
     /// The active shutdown settings.
-    var drain: Configuration.Drain { self.current.withLockedValue { $0.file.drain } }
+    var drainSettings: Configuration.Drain { self.current.withLockedValue { $0.file.drain } }
 
     /// The active ACME settings.
-    var certificates: ACMESettings? { self.current.withLockedValue { $0.file.certificates } }
+    var acmeSettings: ACMESettings? { self.current.withLockedValue { $0.file.certificates } }
 
     /// The active Docker source, if any.
-    var docker: DockerSource? { self.current.withLockedValue { $0.file.docker } }
+    var dockerSource: DockerSource? { self.current.withLockedValue { $0.file.docker } }
 
     /// The active configuration from the file alone.
-    var file: Configuration { self.current.withLockedValue { $0.file } }
+    var fileConfiguration: Configuration { self.current.withLockedValue { $0.file } }
 
     /// The active configuration, merged with all dynamic sources.
-    var effective: Configuration { self.current.withLockedValue { $0.effective } }
+    var effectiveConfiguration: Configuration { self.current.withLockedValue { $0.effective } }
 
     /// All errors of dynamic sources.
     var allSourceErrors: [FragmentError] { self.current.withLockedValue { $0.sourceErrors } }
@@ -85,7 +85,7 @@ final class ConfigurationReloader: Sendable {
     func run() async -> ReloadOutcome {
         // A reload must not report readiness to systemd before startup has. Wait outside the reload queue, because
         // startup uses that queue too.
-        await self.readiness.untilStartupNotifiedOrShutdown()
+        await self.readiness.waitForStartupOrShutdown()
         let outcome =
             await self.queue.run { await self.performReload() } ?? .unavailable("too many reloads are waiting")
         if case .unavailable(let reason) = outcome {
@@ -97,7 +97,7 @@ final class ConfigurationReloader: Sendable {
     private func performReload() async -> ReloadOutcome {
         // A reload during shutdown would reopen the listeners.
         guard !self.readiness.isShuttingDown else { return .unavailable("the node is shutting down") }
-        ServiceManager.reloading()
+        ServiceManager.notifyReloading()
         // Reopen a rotated access log even if the rest of the reload fails.
         self.proxy.reopenAccessLog()
         let outcome: ReloadOutcome
@@ -111,14 +111,14 @@ final class ConfigurationReloader: Sendable {
             }
         } catch let bad as InvalidConfigurationError {
             outcome = .rejected(bad.lines)
-            self.report(bad.lines)
+            self.logErrors(bad.lines)
         } catch {
             outcome = .rejected(["error: \(error)"])
-            self.report(["\(error)"])
+            self.logErrors(["\(error)"])
         }
         // Runs on both success and failure.
         ValidatedMapCache.shared.removeAll()
-        ServiceManager.ready(status: "the last reload \(outcome.summary)")
+        ServiceManager.notifyReady(status: "the last reload \(outcome.summary)")
         return outcome
     }
 
@@ -134,12 +134,12 @@ final class ConfigurationReloader: Sendable {
         _ = await self.queue.run { await self.proxy.updateBackends(self.discovery.takeChanges()) }
     }
 
-    private func report(_ reasons: [String]) {
+    private func logErrors(_ reasons: [String]) {
         self.logger.error(
             "reload rejected; keeping the current configuration",
             metadata: ["reasons": "\(reasons.count)"]
         )
-        for reason in reasons.prefix(Self.loggedMax) { self.logger.error("\(reason)") }
+        for reason in reasons.prefix(Self.maxLoggedErrors) { self.logger.error("\(reason)") }
     }
 
     /// Loads and applies the configuration.
@@ -147,15 +147,17 @@ final class ConfigurationReloader: Sendable {
     /// Returns an error if everything except a listener was applied.
     private func apply() async throws -> (any Error)? {
         let current = self.current.withLockedValue { $0 }
-        let next = try await Self.reader.runIfActive { [load = self.load] in current.with(try load()) }
+        let next = try await Self.parserThread.runIfActive { [load = self.load] in current.with(try load()) }
         let configuration = next.file
         let fixed = Self.keysRequiringRestart(from: current.file, to: configuration)
         guard fixed.isEmpty else {
-            throw InvalidConfigurationError(fixed.map { "error: \($0): cannot change in a running node; restart the node" })
+            throw InvalidConfigurationError(
+                fixed.map { "error: \($0): cannot change in a running node; restart the node" }
+            )
         }
         let useKeys = try self.readKeys()
         let useAccessLog = try await self.proxy.openAccessLog(for: configuration)
-        let failure = try await self.serve(next, cause: .file)
+        let failure = try await self.activate(next, cause: .file)
         useKeys()
         await useAccessLog()
         Node.apply(configuration.log)
@@ -165,7 +167,7 @@ final class ConfigurationReloader: Sendable {
     /// Switches the data plane to a configuration.
     ///
     /// Returns an error if everything except a listener was applied.
-    private func serve(_ next: MergedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
+    private func activate(_ next: MergedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
         var failure: (any Error)?
         do {
             try await self.proxy.reload(await self.discovery.apply(next.effective), cause: cause)
@@ -185,7 +187,7 @@ final class ConfigurationReloader: Sendable {
             defer { current = next }
             return current.sourceErrors
         }
-        if next.sourceErrors != known { self.report(next.sourceErrors, known: Set(known)) }
+        if next.sourceErrors != known { self.logErrors(next.sourceErrors, known: Set(known)) }
     }
 
     /// Returns the changed keys that require a restart.
@@ -213,7 +215,7 @@ private struct PendingContainerUpdate {
 extension ConfigurationReloader {
     /// Replaces the configuration from containers without reading the file.
     func update(_ containers: SourceState, of source: DockerSource) async {
-        await self.readiness.untilStartupNotifiedOrShutdown()
+        await self.readiness.waitForStartupOrShutdown()
         while await self.queue.run({ await self.performUpdate(containers, of: source) }) == nil {
             // The queue is full.
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
@@ -222,9 +224,9 @@ extension ConfigurationReloader {
 
     /// Retries a failed container update, since a referenced file may have been missing only briefly.
     func retryPendingUpdate() async {
-        guard self.pending.withLockedValue({ $0 }) != nil else { return }
+        guard self.pendingContainerUpdate.withLockedValue({ $0 }) != nil else { return }
         _ = await self.queue.run {
-            guard let pending = self.pending.withLockedValue({ $0 }) else { return }
+            guard let pending = self.pendingContainerUpdate.withLockedValue({ $0 }) else { return }
             await self.performUpdate(pending.state, of: pending.source)
         }
     }
@@ -233,13 +235,15 @@ extension ConfigurationReloader {
     ///
     /// Returns false if the update must be retried.
     func update(ingresses: SourceState) async -> Bool {
-        await self.readiness.untilStartupNotifiedOrShutdown()
+        await self.readiness.waitForStartupOrShutdown()
         return await self.queue.run { await self.performUpdate(.kubernetes) { $0.with(ingresses: ingresses) } } ?? false
     }
 
     private func performUpdate(_ containers: SourceState, of source: DockerSource) async {
         let isUsed = await self.performUpdate(.docker) { $0.with(containers, of: source) }
-        self.pending.withLockedValue { $0 = isUsed ? nil : PendingContainerUpdate(state: containers, source: source) }
+        self.pendingContainerUpdate.withLockedValue {
+            $0 = isUsed ? nil : PendingContainerUpdate(state: containers, source: source)
+        }
     }
 
     /// Applies a change from one source.
@@ -252,18 +256,21 @@ extension ConfigurationReloader {
         guard !self.readiness.isShuttingDown else { return true }
         let current = self.current.withLockedValue { $0 }
         do {
-            let next = try await Self.reader.runIfActive { change(current) }
+            let next = try await Self.parserThread.runIfActive { change(current) }
             if next.hasOnlyDifferentBackends(than: current) {
                 self.commit(next)
                 if next.effective.pools != current.effective.pools { await self.resolveBackends() }
             } else {
-                let failure = try await self.serve(next, cause: .source)
+                let failure = try await self.activate(next, cause: .source)
                 if let failure { self.logger.error("a listener is not open", metadata: ["reason": "\(failure)"]) }
             }
-            self.rejections.withLockedValue { $0[source] = nil }
+            self.rejectionReasonBySource.withLockedValue { $0[source] = nil }
             return true
         } catch {
-            guard self.rejections.withLockedValue({ $0.updateValue("\(error)", forKey: source) }) != "\(error)" else {
+            guard
+                self.rejectionReasonBySource.withLockedValue({ $0.updateValue("\(error)", forKey: source) })
+                    != "\(error)"
+            else {
                 return false
             }
             self.logger.error(
@@ -274,9 +281,11 @@ extension ConfigurationReloader {
         }
     }
 
-    private func report(_ sourceErrors: [FragmentError], known: Set<FragmentError>) {
-        self.sourceErrors.withLockedValue { $0 = sourceErrors.prefix(Self.loggedMax).map { OriginDiagnostic($0) } }
-        for failure in sourceErrors.filter({ !known.contains($0) }).prefix(Self.loggedMax) {
+    private func logErrors(_ sourceErrors: [FragmentError], known: Set<FragmentError>) {
+        self.sourceErrors.withLockedValue {
+            $0 = sourceErrors.prefix(Self.maxLoggedErrors).map { OriginDiagnostic($0) }
+        }
+        for failure in sourceErrors.filter({ !known.contains($0) }).prefix(Self.maxLoggedErrors) {
             self.logger.log(level: failure.isWarning ? .warning : .error, "\(failure)")
         }
     }

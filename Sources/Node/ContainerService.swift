@@ -7,12 +7,12 @@ struct ContainerService: Service {
     private static let interval = Duration.seconds(1)
 
     let source: ContainerSource
-    let reload: ConfigurationReloader
+    let reloader: ConfigurationReloader
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while !Task.isCancelled {
-                if let docker = self.reload.docker { await self.follow(docker) }
+                if let docker = self.reloader.dockerSource { await self.follow(docker) }
                 guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
             }
         }
@@ -22,12 +22,12 @@ struct ContainerService: Service {
     private func follow(_ docker: DockerSource) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
-                for await state in self.source(docker) { await self.reload.update(state, of: docker) }
+                for await state in self.source(docker) { await self.reloader.update(state, of: docker) }
             }
             group.addTask {
-                while self.reload.docker == docker {
+                while self.reloader.dockerSource == docker {
                     guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
-                    await self.reload.retryPendingUpdate()
+                    await self.reloader.retryPendingUpdate()
                 }
             }
             await group.next()

@@ -63,7 +63,7 @@ extension Node {
 
 extension ConfigurationSourceClient {
     /// The maximum response size from the engine, enough for a few thousand containers.
-    private static let engineSizeMax = 16 << 20
+    private static let maxEngineResponseSize = 16 << 20
 
     fileprivate func queryEngine(
         _ engine: Endpoint,
@@ -74,7 +74,7 @@ extension ConfigurationSourceClient {
         let address = HTTPURL(path, at: engine)
         do throws(HTTPClient.Failure) {
             let response = try await self.send(
-                .init(address, timeout: timeout, sizeMax: Self.engineSizeMax, onChunk: onChunk)
+                .init(address, timeout: timeout, maxSize: Self.maxEngineResponseSize, onChunk: onChunk)
             )
             return .response(status: response.status, headers: response.headers, body: response.body)
         } catch {

@@ -9,16 +9,16 @@ import ServiceLifecycle
 /// Keeps the node's configuration in sync with Kubernetes Ingresses and Gateways.
 struct IngressService: Service {
     private let controller: IngressController
-    private let node: IngressController.NodeCallbacks
+    private let callbacks: IngressController.NodeCallbacks
 
     /// Returns nil if Kubernetes is not configured.
     init?(_ part: Node.ClusterContext, reload: ConfigurationReloader, discovery: Discovery, cluster: ClusterService?) {
-        guard let controller = part.ingresses else { return nil }
+        guard let controller = part.ingressController else { return nil }
         self.controller = controller
         var node = IngressController.NodeCallbacks(
             name: part.name,
-            fileConfiguration: { reload.file },
-            supply: { discovery.supply($0) },
+            fileConfiguration: { reload.fileConfiguration },
+            supplyBackendLists: { discovery.supply($0) },
             apply: { await reload.update(ingresses: $0) },
             diagnostics: { reload.allSourceErrors }
         )
@@ -31,24 +31,26 @@ struct IngressService: Service {
                 return responses
             }
         }
-        self.node = node
+        self.callbacks = node
     }
 
-    func run() async throws { await cancelWhenGracefulShutdown { await self.controller.run(for: self.node) } }
+    func run() async throws { await cancelWhenGracefulShutdown { await self.controller.run(for: self.callbacks) } }
 }
 
 extension Node {
     /// The maximum API server response size, enough for 500 unusually large objects.
-    private static let objectListMax = 128 << 20
+    private static let maxAPIResponseSize = 128 << 20
 
     /// Returns nil if Kubernetes is not configured.
     static func ingressController(for configuration: Configuration) -> IngressController? {
         let checks = IngressController.Validators(
-            regex: { self.validateRegularExpression($0) },
-            isUsable: { self.validateFile(.suppliedCertificate($0), isStrict: false).allSatisfy(\.isWarning) }
+            checkRegex: { self.validateRegularExpression($0) },
+            isCertificateUsable: {
+                self.validateFile(.suppliedCertificate($0), isStrict: false).allSatisfy(\.isWarning)
+            }
         )
         return configuration.kubernetes.map {
-            IngressController($0, server: self.kubernetesClient(of: $0), checks: checks)
+            IngressController($0, server: self.kubernetesClient(of: $0), validators: checks)
         }
     }
 
@@ -63,7 +65,7 @@ extension Node {
                 headers: apiRequest.headers,
                 body: apiRequest.body,
                 timeout: apiRequest.timeout,
-                sizeMax: self.objectListMax,
+                maxSize: self.maxAPIResponseSize,
                 // Writing a status or an event twice is harmless.
                 isRetryable: true,
                 onChunk: apiRequest.onChunk

@@ -18,8 +18,8 @@ extension MemberReport {
             epoch: Int(clamping: member.identity.epoch),
             inFlight: member.inFlight,
             requestsPerSecond: member.requestsPerSecond,
-            ageSeconds: member.lastHeardAge.map { $0 / .seconds(1) },
-            goneSeconds: member.goneAge.map { $0 / .seconds(1) },
+            ageSeconds: member.timeSinceLastSeen.map { $0 / .seconds(1) },
+            secondsSinceDeparture: member.timeSinceGone.map { $0 / .seconds(1) },
             tcpOnly: member.isTCPOnly,
             protocolNumber: member.protocolNumber.map { Int($0) },
             isLocal: member.isLocal
@@ -35,8 +35,8 @@ extension ClusterStatus {
             keyID: report.keyID,
             insecure: report.isInsecure,
             joined: report.isJoined,
-            alone: report.isAlone,
-            cutOff: report.isIsolated,
+            isAlone: report.isAlone,
+            isIsolated: report.isIsolated,
             protocolNumber: Int(report.commonProtocol),
             missingSeeds: report.missingSeeds.map { .init($0) },
             blockedMembers: report.blockedMembers.map { .init($0) }

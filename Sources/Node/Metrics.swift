@@ -26,11 +26,11 @@ enum Metrics {
             + MetricFamily.all(self.routes, self.routes(listeners)) + MetricFamily.all(self.pools, pools)
             + MetricFamily.all(self.backends, backends) + self.counts(report.pools)
             + MetricFamily.all(self.certificatesInUse, self.certificates(report))
-            + MetricFamily.all(self.secureListeners, listeners)
+            + MetricFamily.all(self.tlsListenerMetrics, listeners)
             + MetricFamily.all(self.streams, self.streams(listeners))
             + MetricFamily.all(self.datagrams, self.datagrams(listeners))
             + MetricFamily.all(self.spans, [([], report)]) + MetricFamily.all(self.sources, self.sources(pools))
-            + MetricFamily.all(self.orderedCertificates, certificates.map { ([Label("name", $0.name)], $0) })
+            + MetricFamily.all(self.acmeCertificateMetrics, certificates.map { ([Label("name", $0.name)], $0) })
             + (cluster.map { self.families($0) } ?? [])
     }
 
@@ -60,7 +60,7 @@ enum Metrics {
     static func families(of service: BanService) -> [MetricFamily] { MetricFamily.all(self.bans, [([], service)]) }
 
     private static let bans: [Metric<BanService>] = [
-        .gauge("apus_bans", "Active bans and operator-set rate limits.") { $0.count },
+        .gauge("apus_bans", "Active bans and operator-set rate limits.") { $0.activeBanCount },
         .counter("apus_bans_made_total", "Bans created by rules on this node.") { $0.banTable.createdCount },
     ]
 
@@ -75,7 +75,7 @@ enum Metrics {
             "apus_listener_errors_total",
             "Requests rejected or aborted before a pool was chosen, by reason.",
             by: "reason"
-        ) { $0.reasons },
+        ) { $0.errorsByReason },
         .counter("apus_listener_requests_total", "Requests, by HTTP version.", by: "version") {
             Dictionary(($0.versions ?? []).map { ($0.version, $0.requests) }, uniquingKeysWith: +)
         },
@@ -100,7 +100,7 @@ enum Metrics {
         }
     }
 
-    private static let secureListeners: [Metric<ListenerReport>] = [
+    private static let tlsListenerMetrics: [Metric<ListenerReport>] = [
         .gauge(
             "apus_tls_revocation_list_expiry_timestamp_seconds",
             "Expiry time of a CA's certificate revocation list, in Unix seconds.",
@@ -131,13 +131,15 @@ enum Metrics {
 
     private static let datagrams: [Metric<ListenerReport.Datagrams>] = [
         .counter("apus_udp_datagrams_total", "Datagrams from clients (in) and backends (out).", by: "direction") {
-            $0.passed
+            $0.forwardedByDirection
         },
         .counter("apus_udp_bytes_total", "Bytes of forwarded datagrams.", by: "direction") { $0.bytes },
         .counter("apus_udp_datagrams_lost_total", "Datagrams that the node dropped, by reason.", by: "reason") {
-            $0.losses
+            $0.dropsByReason
         },
-        .counter("apus_udp_sessions_ended_total", "Ended UDP sessions, by reason.", by: "reason") { $0.ends },
+        .counter("apus_udp_sessions_ended_total", "Ended UDP sessions, by reason.", by: "reason") {
+            $0.endedSessionsByReason
+        },
     ]
 
     private static func datagrams(_ listeners: [([Label], ListenerReport)]) -> [([Label], ListenerReport.Datagrams)] {
@@ -149,7 +151,7 @@ enum Metrics {
     private static let pools: [Metric<PoolReport>] = [
         .counter("apus_requests_total", "Requests, by response status code.", by: "code") { $0.responses },
         .counter("apus_errors_total", "Local error responses and aborted requests, by reason.", by: "reason") {
-            $0.reasons
+            $0.errorsByReason
         },
         .counter(
             "apus_invalid_responses_total",
@@ -160,9 +162,9 @@ enum Metrics {
         .counter("apus_request_bytes_total", "Payload bytes of requests.") { $0.requestBytes },
         .counter("apus_response_bytes_total", "Bytes of responses, heads included.") { $0.responseBytes },
         .counter("apus_sticky_requests_total", "Requests, by sticky cookie result.", by: "result") {
-            $0.sessions
+            $0.stickyOutcomes
         },
-        .counter("apus_mirrored_requests_total", "Requests mirrored to this pool.") { $0.mirrors },
+        .counter("apus_mirrored_requests_total", "Requests mirrored to this pool.") { $0.mirroredRequests },
         .counter("apus_mirrored_requests_dropped_total", "Mirrored requests dropped.") { $0.mirrorsDropped },
         .counter("apus_retries_refused_total", "Retries denied by the pool's budget or limit.") {
             $0.retriesRejected
@@ -244,7 +246,7 @@ enum Metrics {
         }
     }
 
-    private static let orderedCertificates: [Metric<CertificateStatus>] = [
+    private static let acmeCertificateMetrics: [Metric<CertificateStatus>] = [
         .gauge(
             "apus_certificate_expiry_timestamp_seconds",
             "Expiry time of an ACME certificate, in Unix seconds; 0 if there is none."
@@ -252,7 +254,7 @@ enum Metrics {
         .gauge(
             "apus_certificate_next_order_timestamp_seconds",
             "Time of the next ACME order for a name, in Unix seconds."
-        ) { $0.nextAt },
+        ) { $0.nextOrderAt },
         .gauge("apus_certificate_order_failures", "Failed ACME orders for a name since its last issuance.") {
             $0.failures
         },
@@ -270,7 +272,7 @@ enum Metrics {
             return (labels, count)
         }
         return MetricFamily.all(self.members, [([], report)])
-            + MetricFamily.all(self.ages, others.map { ([Label("member", $0.identity.name)], $0) })
+            + MetricFamily.all(self.memberAgeMetrics, others.map { ([Label("member", $0.identity.name)], $0) })
             + MetricFamily.all(self.traffic, traffic) + MetricFamily.all(self.overrides, [([], report)])
     }
 
@@ -299,9 +301,9 @@ enum Metrics {
         Dictionary(kinds.map { ($0, 0) } + problems.map { ($0.kind, 1) }, uniquingKeysWith: +)
     }
 
-    private static let ages: [Metric<ClusterReport.Member>] = [
-        .real("apus_cluster_view_age_seconds", "Time since a live member's last message.") { member in
-            member.lastHeardAge.map { $0 / .seconds(1) }
+    private static let memberAgeMetrics: [Metric<ClusterReport.Member>] = [
+        .doubleGauge("apus_cluster_view_age_seconds", "Time since a live member's last message.") { member in
+            member.timeSinceLastSeen.map { $0 / .seconds(1) }
         }
     ]
 

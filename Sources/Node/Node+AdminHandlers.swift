@@ -20,10 +20,10 @@ extension Node {
         _ certificates: CertificateManager,
         overrides: ClusterService
     ) -> AdminHandlers {
-        let (proxy, reload, readiness) = (parts.proxy, parts.reload, parts.readiness)
+        let (proxy, reload, readiness) = (parts.proxy, parts.reloader, parts.readiness)
         let cluster = part.configuration.cluster == nil ? nil : overrides
         let (name, instance, started) = (part.name, part.instance, ContinuousClock.now)
-        let listed = BackendListAdmin(cluster: overrides, discovery: discovery, reload: reload)
+        let listed = BackendListAdmin(cluster: overrides, discovery: discovery, reloader: reload)
         let overrideAdmin = OverrideAdmin(cluster: overrides, discovery: discovery)
         let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
             .standalone(name: name, instance: instance, readiness: readiness, inFlight: inFlight)
@@ -35,7 +35,7 @@ extension Node {
                     instance: instance,
                     readiness: readiness,
                     uptimeSeconds: (ContinuousClock.now - started) / .seconds(1),
-                    inFlight: await proxy.inFlight(),
+                    inFlight: await proxy.inFlightCount(),
                     listeners: proxy.listeners,
                     cluster: await cluster?.report()
                 )
@@ -45,15 +45,15 @@ extension Node {
             sourceErrors: { observer.sourceErrors.withLockedValue { $0 } },
             members: {
                 if let cluster { return await cluster.report().members.map { MemberReport($0) } }
-                return [localNode.standaloneMember(await proxy.inFlight())]
+                return [localNode.standaloneMember(await proxy.inFlightCount())]
             },
             overview: { await observer.overview($0, at: localNode) },
             timeSeries: { await observer.timeSeries($0, at: localNode) },
             override: { await Self.applyOverride($0, proxy: proxy, discovery: discovery, cluster: overrides) },
-            nodeDrain: { Self.drain($0, readiness) },
-            forgetMember: { await Self.forget($0, cluster: cluster) },
+            setNodeDrain: { Self.drain($0, readiness) },
+            forgetMember: { await Self.forgetMember($0, cluster: cluster) },
             checkMembers: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
-            additions: { await listed.report() },
+            backendListOverrides: { await listed.report() },
             changeBackendList: { await listed.execute($0) },
             overrides: { await overrideAdmin.report() },
             removeOverrides: { pool, backend in
@@ -62,7 +62,7 @@ extension Node {
                 return outcome
             },
             certificates: { await certificates.statuses().map { CertificateReport($0) } },
-            renewCertificate: { await Self.renew($0, certificates) },
+            renewCertificate: { await Self.renewCertificate($0, certificates) },
             reload: { await reload.run() },
             metrics: {
                 Metrics.families(
@@ -73,7 +73,7 @@ extension Node {
             },
             readiness: { readiness.report },
             hostReadiness: { readiness.hostReport(of: name) },
-            live: { readiness.isLive }
+            isLive: { readiness.isLive }
         )
     }
 }
@@ -94,7 +94,7 @@ extension Node {
         var report = await proxy.report()
         report.isReady = readiness.report.ready
         report.droppedLogLines = Int(clamping: NodeLog.shared.droppedLines)
-        let sources = Dictionary(grouping: discovery.report, by: \.pool)
+        let sources = Dictionary(grouping: discovery.sourceStatuses, by: \.pool)
         for index in report.pools.indices {
             report.pools[index].sources = sources[report.pools[index].name, default: []].map { .init($0) }
         }
@@ -151,7 +151,7 @@ extension StatusReport {
             readiness: readiness.report,
             uptimeSeconds: uptimeSeconds,
             inFlight: inFlight,
-            members: cluster?.members.count { $0.state == .alive || $0.state == .suspect } ?? 1,
+            memberCount: cluster?.members.count { $0.state == .alive || $0.state == .suspect } ?? 1,
             cluster: cluster.map { ClusterStatus($0) },
             listeners: listeners.map { .init(name: $0.name, address: $0.address.text) }
         )
@@ -188,7 +188,7 @@ extension PoolReport.Source {
         self.state = source.state.rawValue
         self.entries = source.count
         self.ageSeconds = source.age.map { $0 / .seconds(1) }
-        self.failures = source.failures
+        self.failures = source.failureCount
         self.error = source.error
     }
 }

@@ -28,17 +28,17 @@ extension Node {
             name: part.name,
             isShared: isShared,
             directory: part.configuration.node.stateDirectory,
-            issued: proxy.issued,
+            issued: proxy.issuedCertificates,
             listeners: { proxy.tlsListeners },
             readiness: readiness,
-            alias: { await lookup.alias(of: $0) },
+            resolveCNAME: { await lookup.alias(of: $0) },
             eventLoop: eventLoop,
             logger: logger
         )
     }
 
     /// Forces the renewal of a name's certificate.
-    static func renew(_ name: String, _ certificates: CertificateManager) async -> CommandOutcome {
+    static func renewCertificate(_ name: String, _ certificates: CertificateManager) async -> CommandOutcome {
         await certificates.renew(name)
             ? .done : .notFound("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")
     }
@@ -54,12 +54,12 @@ struct CertificateService: Service {
     private static let interval = Duration.seconds(1)
 
     let manager: CertificateManager
-    let reload: ConfigurationReloader
+    let reloader: ConfigurationReloader
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while (try? await Task.sleep(for: Self.interval)) != nil {
-                await self.manager.configure(self.reload.certificates)
+                await self.manager.configure(self.reloader.acmeSettings)
             }
         }
         await self.manager.stop()
@@ -74,7 +74,7 @@ extension CertificateReport {
             name: status.name,
             issuer: status.issuer,
             expiresSeconds: status.notAfter.map { $0 - now },
-            renewalSeconds: status.nextAt.map { max(0, $0 - now) },
+            renewalSeconds: status.nextOrderAt.map { max(0, $0 - now) },
             orderedBy: status.orderedBy,
             failures: status.failures,
             error: status.error,

@@ -23,12 +23,12 @@ extension Node {
         /// Serves Kubernetes objects to other members.
         ///
         /// Nil if Kubernetes is not configured.
-        let ingresses: IngressController?
+        let ingressController: IngressController?
         let rpc: MemberRPC
 
         init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
-            self.ingresses = Node.ingressController(for: configuration)
+            self.ingressController = Node.ingressController(for: configuration)
             self.rpc = MemberRPC(node: name, hasKey: configuration.sharesSecrets)
         }
     }
@@ -63,12 +63,12 @@ extension Node {
         let additions = BackendListOverrideCache { discovery.apply($0) }
         let (dataPlane, quic, rpc) = (proxy.cluster, proxy.quic, part.rpc)
         if section == nil {
-            hooks.onView = { view in
+            hooks.onViewChanged = { view in
                 dataPlane.apply(view.overrides)
                 additions.apply(view.overrides)
             }
         } else {
-            hooks.onView = { view in
+            hooks.onViewChanged = { view in
                 dataPlane.apply(view)
                 quic.apply(view)
                 additions.apply(view.overrides)
@@ -77,8 +77,8 @@ extension Node {
             }
             hooks.onCertificateDigest = { certificates.announced($1, by: $0) }
             hooks.certificates = { certificates.respond($0, of: $1) }
-            hooks.localLookupResult = { discovery.list(for: $0) }
-            let ingresses = part.configuration.sharesSecrets ? part.ingresses : nil
+            hooks.localLookupResult = { discovery.lookupResult(for: $0) }
+            let ingresses = part.configuration.sharesSecrets ? part.ingressController : nil
             hooks.onPeerQuery = { rpc.handle($0) ?? ingresses?.respond($0) ?? observer.handleQuery($0) }
             hooks.onLoad = { member, report, now in
                 dataPlane.receive(report, from: member, at: now)
@@ -87,15 +87,15 @@ extension Node {
             hooks.onHealthReports = { dataPlane.receive($1, from: $0) }
             hooks.onMemberGone = { dataPlane.forget($0) }
             hooks.onJoined = {
-                readiness.clusterJoined()
+                readiness.markClusterJoined()
                 certificates.joined()
             }
-            hooks.onAlone = {
-                readiness.clusterUnreachable()
+            hooks.onNoPeersFound = {
+                readiness.markClusterUnreachable()
                 certificates.joined()
             }
-            hooks.onRenamed = { readiness.renamed($0) }
-            hooks.sampleLoad = { dataPlane.load(at: $0) }
+            hooks.onRenamed = { readiness.recordConflictName($0) }
+            hooks.sampleLoad = { dataPlane.makeLoadReport(at: $0) }
             hooks.sampleHealthReports = { dataPlane.healthReports(at: $0) }
         }
         let cluster = try ClusterService(
@@ -105,11 +105,11 @@ extension Node {
             wallClock: { WallClock.milliseconds },
             logger: part.logger
         )
-        review.use(cluster)
+        review.setCluster(cluster)
         guard section != nil else { return cluster }
         discovery.apply(PeerListQueries(of: cluster))
         certificates.share(with: cluster)
-        rpc.use(cluster)
+        rpc.setCluster(cluster)
         return cluster
     }
 
@@ -120,7 +120,7 @@ extension Node {
         var settings = ClusterSettings(
             nodeName: part.name,
             epoch: MemberIdentity.epoch(beginningAt: WallClock.milliseconds),
-            metadata: self.facts(part),
+            metadata: self.memberMetadata(part),
             bindAddress: try section?.address.socketAddress,
             security: section?.security.settings ?? .insecure,
             stateDirectory: part.configuration.node.stateDirectory
@@ -142,11 +142,11 @@ extension Node {
     static func readinessPublisher(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness)
         -> any Service
     {
-        ReadinessPublisher(cluster: cluster, readiness: readiness, info: self.facts(part))
+        ReadinessPublisher(cluster: cluster, readiness: readiness, metadata: self.memberMetadata(part))
     }
 
     /// The metadata that the node advertises before it is ready.
-    static func facts(_ part: ClusterContext) -> MemberMetadata {
+    static func memberMetadata(_ part: ClusterContext) -> MemberMetadata {
         MemberMetadata(
             host: part.configuration.node.host ?? self.hostName(),
             instance: UInt16(clamping: part.instance ?? 0),
@@ -181,7 +181,7 @@ extension Configuration.Cluster.Security {
 extension CertificateManager {
     fileprivate func apply(_ view: ClusterView) {
         guard self.isShared else { return }
-        let others = view.live.filter { member in
+        let others = view.liveMembers.filter { member in
             member.identity.name != view.local.name && member.protocolNumber ?? 0 >= GossipProtocol.certificates
         }
         self.membersChanged(others.map(\.identity.name), own: view.local.name)

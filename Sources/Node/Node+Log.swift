@@ -13,7 +13,7 @@ extension Node {
     /// Applies the configured log level and destination to all loggers of the process.
     package static func apply(_ log: Configuration.Log) {
         NodeLog.shared.level = Logger.Level(rawValue: log.level.rawValue) ?? .info
-        NodeLog.shared.setSyslogServer(log.syslog.map(SyslogServer.init), messageMax: log.maxMessageSize)
+        NodeLog.shared.setSyslogServer(log.syslog.map(SyslogServer.init), maxMessage: log.maxMessageSize)
     }
 
     /// Writes an optional final message verbatim to stderr, and flushes the log as long as it is being read.

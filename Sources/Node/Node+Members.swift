@@ -4,12 +4,12 @@ import Gossip
 
 extension Node {
     /// Removes a permanently gone member from the cluster's member list.
-    static func forget(_ name: String, cluster: ClusterService?) async -> CommandOutcome {
+    static func forgetMember(_ name: String, cluster: ClusterService?) async -> CommandOutcome {
         guard let cluster else { return .conflict("this node has no cluster, and no members to forget") }
         let shown = name.prefix(64)
-        switch await cluster.forget(name) {
-        case .done: return .done
-        case .unknown: return .notFound("no member is named \(shown); apus members lists them")
+        switch await cluster.forgetMember(name) {
+        case .removed: return .done
+        case .unknownMember: return .notFound("no member is named \(shown); apus members lists them")
         case .live(let state):
             return .conflict(
                 "\(shown) is \(state.name): only a member that is dead or has left can be forgotten; stop its process first"
@@ -35,8 +35,8 @@ extension ConnectivityReport {
                     response: ResponseStatus(rawValue: member.status.rawValue) ?? .unresponsive
                 )
             },
-            passing: findings.passing,
-            failedPaths: findings.failures.map { FailedPath(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
+            passingPathCount: findings.workingPathCount,
+            failedPaths: findings.failedPaths.map { FailedPath(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
         )
     }
 }

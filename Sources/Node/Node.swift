@@ -21,20 +21,20 @@ package final class Node: Sendable {
     private let proxy: ProxyServer
     private let discovery: Discovery
     private let readiness: Readiness
-    private let reload: ConfigurationReloader
-    private let observer: StatisticsSampler
+    private let reloader: ConfigurationReloader
+    private let statisticsSampler: StatisticsSampler
     private let certificates: CertificateManager
     private let clusterServices: [any Service]
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
     private let overrideCleanup: OverrideCleanupService
-    private let endpoints: [any Service]
+    private let controlServers: [any Service]
     private let sharedServices: SharedServices
-    private let containers: ContainerService
-    private let ingresses: IngressService?
-    private let admin: AdminServer?
-    private let metrics: MetricsServer?
-    private let health: HealthServer?
+    private let containerService: ContainerService
+    private let ingressService: IngressService?
+    private let adminServer: AdminServer?
+    private let metricsServer: MetricsServer?
+    private let healthServer: HealthServer?
 
     /// Builds a node, opening nothing except the access log.
     ///
@@ -62,7 +62,7 @@ package final class Node: Sendable {
         self.name = Self.name(configuration.node.name, instance: instance)
         let logger = logger.naming(node: self.name)
         let inherited = try InheritedSockets.take()
-        let merged = MergedConfiguration(configuration.using(inherited), first)
+        let merged = MergedConfiguration(configuration.assigningSockets(inherited), first)
         let configuration = merged.effective
         Self.warn(ofUnused: inherited, by: configuration, logger: logger)
         let controlGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
@@ -73,9 +73,9 @@ package final class Node: Sendable {
         let discovery = Discovery(lookup: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
         let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
         let part = ClusterContext(configuration: configuration, name: self.name, instance: instance, logger: logger)
-        let readiness = Readiness(proxy: proxy, part) { discovery.unreadLists }
+        let readiness = Readiness(proxy: proxy, part) { discovery.unloadedListNames }
         let observer = StatisticsSampler(of: proxy)
-        (self.discovery, self.proxy, self.readiness, self.observer) = (discovery, proxy, readiness, observer)
+        (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
         self.overrideCleanup = OverrideCleanupService(discovery: discovery, logger: logger)
         self.certificates = Self.makeCertificates(part, proxy, readiness, lookup, controlLoop)
         self.cluster = try Self.makeCluster(
@@ -91,31 +91,40 @@ package final class Node: Sendable {
         let cluster = configuration.cluster == nil ? nil : self.cluster
         self.clusterServices = cluster.map { [$0, Self.readinessPublisher(part, $0, readiness)] } ?? []
         let operators = try AdminServerFactory(configuration, instance: instance)
-        self.reload = ConfigurationReloader(
+        self.reloader = ConfigurationReloader(
             of: proxy,
             discovery: discovery,
             readiness: readiness,
             configuration: merged,
             sourceErrors: observer.sourceErrors,
             logger: logger,
-            load: { () throws(InvalidConfigurationError) in try load().using(inherited) }
+            load: { () throws(InvalidConfigurationError) in try load().assigningSockets(inherited) }
         ) { try operators.readTokens(after: cluster?.prepareKeyReload()) }
-        self.containers = ContainerService(source: containers, reload: self.reload)
-        self.ingresses = IngressService(part, reload: self.reload, discovery: discovery, cluster: cluster)
+        self.containerService = ContainerService(source: containers, reloader: self.reloader)
+        self.ingressService = IngressService(part, reload: self.reloader, discovery: discovery, cluster: cluster)
         let check = shared.map { RolloutValidator(load: $0.load, inherited: inherited, lookup: lookup) }
         let parts = NodeComponents(
-            configuration: shared,
-            check: check,
+            sharedConfiguration: shared,
+            rolloutValidator: check,
             proxy: proxy,
-            reload: self.reload,
+            reloader: self.reloader,
             readiness: readiness
         )
         self.sharedServices = SharedServices(part, parts, lists: lists)
         let own = Self.makeAdminHandlers(part, parts, discovery, observer, self.certificates, overrides: self.cluster)
         let sources = self.sharedServices.extend(own)
-        (self.admin, self.metrics) = operators.servers(sources, controlGroup, logger)
-        self.health = try Self.healthServer(configuration.health, inherited, readiness, sources, controlGroup, logger)
-        self.endpoints = [self.health as (any Service)?, self.admin, self.metrics].compactMap { $0 }
+        (self.adminServer, self.metricsServer) = operators.makeServers(sources, controlGroup, logger)
+        self.healthServer = try Self.makeHealthServer(
+            configuration.health,
+            inherited,
+            readiness,
+            sources,
+            controlGroup,
+            logger
+        )
+        self.controlServers = [self.healthServer as (any Service)?, self.adminServer, self.metricsServer].compactMap {
+            $0
+        }
     }
 
     private static func makeProxy(
@@ -128,16 +137,16 @@ package final class Node: Sendable {
     ) throws -> ProxyServer {
         let keys = self.sharedKeys(logger: logger)
         return try ProxyServer(
-            configuration: discovery.unresolved(configuration),
+            configuration: discovery.applyWithoutLookups(configuration),
             nodeName: name,
             loops: .threads(configuration.node.threads ?? System.coreCount),
             controlLoop: controlLoop,
             logger: logger,
-            inherited: inherited,
+            inheritedSockets: inherited,
             stickyKeys: self.stickyKeys(beside: keys),
             quic: QUICSharedState(node: name, host: configuration.node.host ?? self.hostName(), keys: keys),
             version: BuildInfo.version,
-            failedToConnect: { discovery.failedToConnect(pool: $0, backend: $1) },
+            failedToConnect: { discovery.recordConnectFailure(pool: $0, backend: $1) },
             seed: UInt64.random(in: .min ... .max)
         )
     }
@@ -162,36 +171,36 @@ package final class Node: Sendable {
             await self.shutDown()
             throw error
         }
-        await self.certificates.restore(self.reload.certificates)
+        await self.certificates.restore(self.reloader.acmeSettings)
         await self.sharedServices.restore()
         if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
         if handlesSignals { await SecondInterrupt.watch() }
         // Services shut down in reverse order, so the endpoints stay up until the data plane is drained.
         let signals: [any Service] =
-            handlesSignals ? [ReloadSignalService(reload: self.reload), LogRotationService(proxy: self.proxy)] : []
+            handlesSignals ? [ReloadSignalService(reloader: self.reloader), LogRotationService(proxy: self.proxy)] : []
         let clusterServices = self.clusterServices.map { service in
-            DeferredService(service: service) { try await self.untilEndpointsBound() }
+            DeferredService(service: service) { try await self.waitUntilEndpointsBound() }
         }
         // Pods keep changing while the data plane drains.
-        let ingresses: [any Service] = self.ingresses.map { [$0] } ?? []
+        let ingresses: [any Service] = self.ingressService.map { [$0] } ?? []
         let services =
-            signals + self.endpoints + clusterServices + ingresses + self.sharedServices.services + [
-                self.observer, self.overrideCleanup,
+            signals + self.controlServers + clusterServices + ingresses + self.sharedServices.services + [
+                self.statisticsSampler, self.overrideCleanup,
                 ProxyService(
-                    untilBound: {
-                        try await self.untilEndpointsBound()
+                    waitUntilBound: {
+                        try await self.waitUntilEndpointsBound()
                         for case let cluster as ClusterService in self.clusterServices {
                             try await cluster.waitUntilBound()
                         }
                     },
                     proxy: self.proxy,
                     readiness: self.readiness,
-                    reload: self.reload,
+                    reloader: self.reloader,
                     discovery: self.discovery,
                     name: self.name,
                     logger: self.logger
                 ),
-                CertificateService(manager: self.certificates, reload: self.reload), self.containers,
+                CertificateService(manager: self.certificates, reloader: self.reloader), self.containerService,
             ]
         var groupLogger = self.logger
         groupLogger.logLevel = max(groupLogger.logLevel, .error)
@@ -212,11 +221,11 @@ package final class Node: Sendable {
     }
 
     /// Waits until the health, admin and metrics servers are bound, and throws if one fails.
-    private func untilEndpointsBound() async throws {
+    private func waitUntilEndpointsBound() async throws {
         do {
-            _ = try await self.health?.boundAddress
-            _ = try await self.admin?.boundAddress
-            _ = try await self.metrics?.boundAddress
+            _ = try await self.healthServer?.boundAddress
+            _ = try await self.adminServer?.boundAddress
+            _ = try await self.metricsServer?.boundAddress
         } catch let error as ControlServerError where error.reason == .stopped {
             // The node is shutting down, on request or because another endpoint failed.
             try Task.checkCancellation()
@@ -226,7 +235,7 @@ package final class Node: Sendable {
     private func shutDown() async {
         await self.proxy.shutdown()
         await self.cluster.close()
-        self.sharedServices.end()
+        self.sharedServices.shutDown()
         try? await self.controlGroup.shutdownGracefully()
     }
 
@@ -234,7 +243,7 @@ package final class Node: Sendable {
     ///
     /// An invalid configuration changes nothing.
     package func reloadConfiguration() async {
-        _ = await self.reload.run()
+        _ = await self.reloader.run()
     }
 
     /// The listeners' names and bound addresses, once they are open.
@@ -243,30 +252,30 @@ package final class Node: Sendable {
     package var isReady: Bool { self.readiness.report.ready }
 
     /// Waits until the node accepts connections, or its deadlines for that have passed.
-    package func untilStarted() async throws {
-        try await self.readiness.untilStarted()
+    package func waitUntilStarted() async throws {
+        try await self.readiness.waitUntilStarted()
     }
 
-    package func untilReady() async throws {
-        try await self.readiness.untilReady()
+    package func waitUntilReady() async throws {
+        try await self.readiness.waitUntilReady()
     }
 
     /// The bound address of the admin API, or nil if it is disabled.
     package var adminAddress: Endpoint? {
-        get async throws { try await self.admin?.boundAddress }
+        get async throws { try await self.adminServer?.boundAddress }
     }
 
     /// The bound address of the metrics server, or nil if none is configured.
     package var metricsAddress: Endpoint? {
-        get async throws { try await self.metrics?.boundAddress }
+        get async throws { try await self.metricsServer?.boundAddress }
     }
 
     /// The bound address of the health listener, or nil if none is configured.
     package var healthAddress: Endpoint? {
-        get async throws { try await self.health?.boundAddress }
+        get async throws { try await self.healthServer?.boundAddress }
     }
 
-    private static func healthServer(
+    private static func makeHealthServer(
         _ health: Configuration.Health?,
         _ inherited: [InheritedSocket],
         _ readiness: Readiness,
@@ -282,7 +291,7 @@ package final class Node: Sendable {
         return HealthServer(
             endpoint: health.address ?? .ip("0.0.0.0", port: 0),
             inherited: sockets,
-            waitForSiblings: { try await readiness.untilSiblingsKnown() },
+            waitForSiblings: { try await readiness.waitUntilSiblingsKnown() },
             sources: sources,
             group: group,
             logger: logger

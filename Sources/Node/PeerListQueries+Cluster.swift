@@ -31,10 +31,12 @@ extension PeerListQueries {
 
 extension Discovery {
     /// Handles another member's query for the addresses, records or backends of a name.
-    func list(for question: PeerLookupResult.Question) -> PeerLookupResult? {
+    func lookupResult(for question: PeerLookupResult.Question) -> PeerLookupResult? {
         switch question.kind {
         case .addresses:
-            self.addresses(of: question.name).map { PeerLookupResult(age: $0.age, addresses: $0.values.shared) }
+            self.addresses(of: question.name).map {
+                PeerLookupResult(age: $0.age, addresses: $0.values.unscopedAddresses)
+            }
         case .services:
             self.services(of: question.name).map {
                 PeerLookupResult(age: $0.age, services: $0.values.map { .init($0) })
@@ -66,7 +68,7 @@ extension AgedList {
 
 extension [ScopedAddress] {
     /// The addresses without an IPv6 zone, which are valid on every host.
-    fileprivate var shared: [[UInt8]] { self.filter(\.zone.isEmpty).map(\.bytes) }
+    fileprivate var unscopedAddresses: [[UInt8]] { self.filter(\.zone.isEmpty).map(\.bytes) }
 }
 
 extension ServiceRecord {
@@ -89,7 +91,7 @@ extension PeerLookupResult.Service {
             port: UInt16(clamping: record.port),
             priority: UInt16(clamping: record.priority),
             weight: UInt16(clamping: record.weight),
-            addresses: record.addresses.shared
+            addresses: record.addresses.unscopedAddresses
         )
     }
 }

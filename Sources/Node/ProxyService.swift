@@ -29,35 +29,43 @@ struct ProxyService: Service {
     /// Waits until all non-listener addresses are bound.
     ///
     /// A node that fails to bind exits, so it must not accept requests before then.
-    let untilBound: @Sendable () async throws -> Void
+    let waitUntilBound: @Sendable () async throws -> Void
     let proxy: ProxyServer
     let readiness: Readiness
-    let reload: ConfigurationReloader
+    let reloader: ConfigurationReloader
     let discovery: Discovery
     let name: String
     let logger: Logger
 
     func run() async throws {
-        try await self.untilBound()
-        await self.reload.resolveBackends()
+        try await self.waitUntilBound()
+        await self.reloader.resolveBackends()
         await self.proxy.start()
-        self.readiness.listenersBound()
+        self.readiness.markListenersBound()
         let memory = HeapTrimmer()
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.serve() }
-            group.addTask { await self.every(Self.beatInterval) { await self.heartbeat() } }
-            group.addTask { await self.every(Self.statusInterval) { await self.reportStatus() } }
-            group.addTask { await self.every(Self.accessLogInterval) { self.proxy.flushAccessLogs() } }
-            group.addTask { await self.every(Self.accessLogCheckInterval) { self.proxy.reportAccessLogProblems() } }
-            group.addTask { await self.every(Self.spanInterval) { self.proxy.exportSpans() } }
-            group.addTask { await self.discovery.run { await self.reload.applyBackendChanges() } }
-            group.addTask { await self.every(Self.capacityCheckInterval) { await self.proxy.checkOverload() } }
-            group.addTask { await self.every(HeapTrimmer.interval) { await memory.trimIfNeeded() } }
-            group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshCertificates() } }
-            group.addTask { await self.every(Self.certificateInterval) { await self.proxy.reloadAuthFiles() } }
-            group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshMaps() } }
+            group.addTask { await self.runPeriodically(Self.effectiveHeartbeatInterval) { await self.heartbeat() } }
+            group.addTask { await self.runPeriodically(Self.statusInterval) { await self.reportStatus() } }
+            group.addTask { await self.runPeriodically(Self.accessLogInterval) { self.proxy.flushAccessLogs() } }
             group.addTask {
-                await self.every(Self.certificateInterval, immediately: true) { await self.proxy.fetchKeys() }
+                await self.runPeriodically(Self.accessLogCheckInterval) { self.proxy.reportAccessLogProblems() }
+            }
+            group.addTask { await self.runPeriodically(Self.spanInterval) { self.proxy.exportSpans() } }
+            group.addTask { await self.discovery.run { await self.reloader.applyBackendChanges() } }
+            group.addTask {
+                await self.runPeriodically(Self.capacityCheckInterval) { await self.proxy.checkOverload() }
+            }
+            group.addTask { await self.runPeriodically(HeapTrimmer.interval) { await memory.trimIfNeeded() } }
+            group.addTask {
+                await self.runPeriodically(Self.certificateInterval) { await self.proxy.refreshCertificates() }
+            }
+            group.addTask {
+                await self.runPeriodically(Self.certificateInterval) { await self.proxy.reloadAuthFiles() }
+            }
+            group.addTask { await self.runPeriodically(Self.certificateInterval) { await self.proxy.refreshMaps() } }
+            group.addTask {
+                await self.runPeriodically(Self.certificateInterval, immediately: true) { await self.proxy.fetchKeys() }
             }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
@@ -72,29 +80,29 @@ struct ProxyService: Service {
     ///
     /// A pool without a usable backend does not block startup. `/readyz` reports it to the layer 4 load balancer.
     private func serve() async throws {
-        guard (try? await self.readiness.untilServing()) != nil else { return }
+        guard (try? await self.readiness.waitUntilServing()) != nil else { return }
         // Apply the cluster's state first, so that it already affects the first request.
-        await self.reload.applyBackendChanges()
+        await self.reloader.applyBackendChanges()
         // Lists loaded just now may have added backends that are not yet health-checked.
-        guard (try? await self.readiness.untilServing()) != nil else { return }
+        guard (try? await self.readiness.waitUntilServing()) != nil else { return }
         try await self.proxy.beginAccepting()
-        self.readiness.listenersOpened()
-        guard (try? await self.readiness.untilStarted()) != nil else { return }
-        ServiceManager.ready(status: await self.statusLine())
+        self.readiness.markListenersOpen()
+        guard (try? await self.readiness.waitUntilStarted()) != nil else { return }
+        ServiceManager.notifyReady(status: await self.statusLine())
         self.logger.notice("started")
-        self.readiness.startupNotified()
+        self.readiness.markStartupNotified()
         try? await gracefulShutdown()
     }
 
-    private static var beatInterval: Duration {
+    private static var effectiveHeartbeatInterval: Duration {
         min(self.heartbeatInterval, ServiceManager.watchdogInterval ?? self.heartbeatInterval)
     }
 
     /// Records a heartbeat if every event loop, including the control loop, responds.
     private func heartbeat() async {
         guard await self.proxy.isAlive() else { return }
-        self.readiness.heartbeat()
-        ServiceManager.watchdog()
+        self.readiness.recordHeartbeat()
+        ServiceManager.pingWatchdog()
     }
 
     private func reportStatus() async {
@@ -103,7 +111,7 @@ struct ProxyService: Service {
 
     private func statusLine() async -> String {
         let pools = self.proxy.arePoolsUp
-        let inFlight = await self.proxy.inFlight()
+        let inFlight = await self.proxy.inFlightCount()
         let state = self.readiness.isDraining ? "draining" : self.readiness.report.ready ? "ready" : "not ready"
         return "\(self.name): \(state), \(pools.count { $0 }) of \(pools.count) pools up, \(inFlight) in flight"
     }
@@ -111,15 +119,15 @@ struct ProxyService: Service {
     /// Shuts down gracefully: reports unready, keeps accepting for the notice period, then waits for in-flight
     /// requests.
     private func shutDown() async {
-        let drain = self.reload.drain
-        self.readiness.drainBegan()
+        let drain = self.reloader.drainSettings
+        self.readiness.markDraining()
         let times: Logger.Metadata = ["notice": "\(drain.notice)", "deadline": "\(drain.deadline)"]
         self.logger.notice("draining", metadata: times)
-        ServiceManager.stopping(status: "\(self.name): draining")
+        ServiceManager.notifyStopping(status: "\(self.name): draining")
         let left =
             await withTaskGroup(of: Int?.self) { group in
                 group.addTask {
-                    await self.every(Self.timeoutExtension / 2, immediately: true) {
+                    await self.runPeriodically(Self.timeoutExtension / 2, immediately: true) {
                         ServiceManager.extendTimeout(by: Self.timeoutExtension)
                     }
                     return nil
@@ -140,7 +148,9 @@ struct ProxyService: Service {
         await self.proxy.shutdown()
     }
 
-    private func every(_ interval: Duration, immediately: Bool = false, _ action: @Sendable () async -> Void) async {
+    private func runPeriodically(_ interval: Duration, immediately: Bool = false, _ action: @Sendable () async -> Void)
+        async
+    {
         if immediately { await action() }
         while (try? await Task.sleep(for: interval)) != nil { await action() }
     }

@@ -20,7 +20,7 @@ extension Readiness {
     /// Waits until this node knows the state of the other instances, or is ready itself.
     ///
     /// A newly started node knows no siblings, and would report the host as unready although they are serving.
-    func untilSiblingsKnown() async throws {
+    func waitUntilSiblingsKnown() async throws {
         while !self.areSiblingsKnown { try await Task.sleep(for: .milliseconds(10)) }
     }
 

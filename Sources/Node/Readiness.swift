@@ -12,7 +12,7 @@ final class Readiness: Sendable {
     /// It may then respond with 503, but a layer 4 load balancer with no ready node could do no better.
     static let firstResultsDeadline = Duration.seconds(10)
     /// A heartbeat older than this means that an event loop hangs.
-    static let heartbeatAgeMax = Duration.seconds(10)
+    static let maxHeartbeatAge = Duration.seconds(10)
 
     private struct State {
         var areListenersOpen = false
@@ -37,8 +37,8 @@ final class Readiness: Sendable {
         /// Nil if its host does not use rollouts.
         var rolloutCheck: ReadinessReport.Check?
         /// When the listeners were bound; nil before.
-        var bound: ContinuousClock.Instant?
-        var heartbeat = ContinuousClock.now
+        var listenersBoundAt: ContinuousClock.Instant?
+        var lastHeartbeat = ContinuousClock.now
     }
 
     private let proxy: ProxyServer
@@ -47,7 +47,7 @@ final class Readiness: Sendable {
     /// Nil on a standalone node.
     private let joinTimeout: Duration?
     private let unreadLists: @Sendable () -> [String]?
-    private let ingresses: IngressController?
+    private let ingressController: IngressController?
     private let state = NIOLockedValueBox(State())
 
     /// Creates the state of a node that is not ready yet.
@@ -57,24 +57,24 @@ final class Readiness: Sendable {
     ///   - part: Determines whether to wait for the cluster's state and for Kubernetes objects.
     ///   - unreadLists: Returns the backend lists that were never loaded, or nil if no pool uses any.
     init(proxy: ProxyServer, _ part: Node.ClusterContext, unreadLists: @escaping @Sendable () -> [String]?) {
-        self.ingresses = part.ingresses
+        self.ingressController = part.ingressController
         self.proxy = proxy
         self.joinTimeout = part.configuration.cluster?.joinTimeout
         self.unreadLists = unreadLists
     }
 
     /// Records that the cluster's state was pulled, or that there is no member to pull it from.
-    func clusterJoined() {
+    func markClusterJoined() {
         self.state.withLockedValue { $0.isJoined = true }
     }
 
     /// Records that no member responds, so the node stops waiting for the cluster's state.
-    func clusterUnreachable() {
+    func markClusterUnreachable() {
         self.state.withLockedValue { $0.isClusterUnreachable = true }
     }
 
     /// Records the name that this node took after a name conflict.
-    func renamed(_ name: String) {
+    func recordConflictName(_ name: String) {
         self.state.withLockedValue { $0.conflictName = name }
     }
 
@@ -91,26 +91,26 @@ final class Readiness: Sendable {
     /// Records whether the node serves the rolled-out configuration.
     ///
     /// Once it has, this check keeps passing.
-    func sharedConfiguration(isServed: Bool, _ detail: String) {
+    func setRolloutCheck(isServed: Bool, _ detail: String) {
         self.state.withLockedValue {
             $0.rolloutCheck = .init(ok: isServed || $0.rolloutCheck?.ok == true, detail: detail)
         }
     }
 
     /// Records that all listeners are bound but not yet accepting.
-    func listenersBound() {
+    func markListenersBound() {
         self.state.withLockedValue {
-            $0.bound = .now
-            $0.heartbeat = .now
+            $0.listenersBoundAt = .now
+            $0.lastHeartbeat = .now
         }
     }
 
-    func listenersOpened() {
+    func markListenersOpen() {
         self.state.withLockedValue { $0.areListenersOpen = true }
     }
 
     /// The node has begun to shut down.
-    func drainBegan() {
+    func markDraining() {
         self.state.withLockedValue { $0.isDraining = true }
     }
 
@@ -120,8 +120,8 @@ final class Readiness: Sendable {
     }
 
     /// Records that every event loop has responded.
-    func heartbeat() {
-        self.state.withLockedValue { $0.heartbeat = .now }
+    func recordHeartbeat() {
+        self.state.withLockedValue { $0.lastHeartbeat = .now }
     }
 
     /// Whether the node is shutting down or drained by an operator.
@@ -134,14 +134,14 @@ final class Readiness: Sendable {
 
     /// Whether every event loop has responded recently.
     var isLive: Bool {
-        self.state.withLockedValue { $0.bound == nil || .now - $0.heartbeat < Self.heartbeatAgeMax }
+        self.state.withLockedValue { $0.listenersBoundAt == nil || .now - $0.lastHeartbeat < Self.maxHeartbeatAge }
     }
 
     /// The current results of all readiness checks.
     var report: ReadinessReport {
         let state = self.state.withLockedValue { $0 }
-        let unchecked = self.proxy.uncheckedCount
-        let isDeadlineOver = Self.hasElapsed(Self.firstResultsDeadline, since: state.bound)
+        let unchecked = self.proxy.uncheckedBackendCount
+        let isDeadlineOver = Self.hasElapsed(Self.firstResultsDeadline, since: state.listenersBoundAt)
         let criticalDown = self.proxy.criticalPoolsDown
         let broken = self.proxy.brokenListeners
         var checks: [String: ReadinessReport.Check] = [
@@ -168,12 +168,12 @@ final class Readiness: Sendable {
         if let unread = self.unreadLists() {
             checks["backend_lists"] = .init(
                 ok: unread.isEmpty || isDeadlineOver,
-                detail: unread.isEmpty ? "read" : "never read: \(Self.list(unread))"
+                detail: unread.isEmpty ? "read" : "never read: \(Self.truncatedList(unread))"
             )
         }
         // No deadline here: a node without routes would respond with 404, which load balancers do not treat as a
         // failure.
-        checks["kubernetes"] = self.ingresses.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
+        checks["kubernetes"] = self.ingressController.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
         checks["rollout"] = state.rolloutCheck
         if self.joinTimeout != nil {
             // A node that loses the cluster later stays ready, and so does one that never finds it.
@@ -188,29 +188,31 @@ final class Readiness: Sendable {
             )
         }
         if let pending = state.pendingNames {
-            let failing = state.failingNames.isEmpty ? "" : "; the last order failed: \(Self.list(state.failingNames))"
-            let detail = (pending.isEmpty ? "all issued" : "pending: \(Self.list(pending))") + failing
-            checks["certificates"] = .init(ok: self.knowsCertificates(state), detail: detail)
+            let failing =
+                state.failingNames.isEmpty ? "" : "; the last order failed: \(Self.truncatedList(state.failingNames))"
+            let detail = (pending.isEmpty ? "all issued" : "pending: \(Self.truncatedList(pending))") + failing
+            checks["certificates"] = .init(ok: self.hasSyncedCertificates(state), detail: detail)
         }
         return ReadinessReport(checks: checks)
     }
 
-    private static func list(_ names: [String]) -> String {
+    private static func truncatedList(_ names: [String]) -> String {
         names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
     }
 
     /// Whether certificates have been synced from the members.
     ///
     /// One that no member has does not block readiness.
-    private func knowsCertificates(_ state: State) -> Bool {
+    private func hasSyncedCertificates(_ state: State) -> Bool {
         state.pendingNames == nil || state.areCertificatesKnown
-            || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.bound)
+            || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)
     }
 
     /// Whether the cluster's overrides have been applied, or waiting for them is over.
     private func hasClusterState(_ state: State) -> Bool {
         guard let joinTimeout = self.joinTimeout else { return true }
-        return state.isJoined || state.isClusterUnreachable || Self.hasElapsed(joinTimeout, since: state.bound)
+        return state.isJoined || state.isClusterUnreachable
+            || Self.hasElapsed(joinTimeout, since: state.listenersBoundAt)
     }
 
     private static func hasElapsed(_ time: Duration, since begin: ContinuousClock.Instant?) -> Bool {
@@ -221,34 +223,34 @@ final class Readiness: Sendable {
     ///
     /// Accepting earlier would produce 503s, whereas clients can wait in the listen backlog or be served by other
     /// instances on the same socket.
-    func untilServing() async throws {
+    func waitUntilServing() async throws {
         while true {
             let state = self.state.withLockedValue { $0 }
             let canServe = self.proxy.canServe && self.unreadLists()?.isEmpty != false
-            let hasResults = canServe || Self.hasElapsed(Self.firstResultsDeadline, since: state.bound)
-            if hasResults, self.hasClusterState(state), self.knowsCertificates(state) { return }
+            let hasResults = canServe || Self.hasElapsed(Self.firstResultsDeadline, since: state.listenersBoundAt)
+            if hasResults, self.hasClusterState(state), self.hasSyncedCertificates(state) { return }
             try await Task.sleep(for: .milliseconds(5))
         }
     }
 
     /// Waits until the listeners are open and the first health results are in, or their deadline has passed.
-    func untilStarted() async throws {
+    func waitUntilStarted() async throws {
         while !self.report.isStarted { try await Task.sleep(for: .milliseconds(10)) }
     }
 
     /// Records that systemd has been notified of startup.
-    func startupNotified() {
+    func markStartupNotified() {
         self.state.withLockedValue { $0.isStartupNotified = true }
     }
 
     /// Waits until systemd has been notified of startup, or until shutdown begins.
-    func untilStartupNotifiedOrShutdown() async {
+    func waitForStartupOrShutdown() async {
         while self.state.withLockedValue({ !$0.isDraining && !$0.isStartupNotified }) {
             guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }
         }
     }
 
-    func untilReady() async throws {
+    func waitUntilReady() async throws {
         while !self.report.ready { try await Task.sleep(for: .milliseconds(10)) }
     }
 }

@@ -10,22 +10,22 @@ struct ReadinessPublisher: Service {
 
     let cluster: ClusterService
     let readiness: Readiness
-    let info: MemberMetadata
+    let metadata: MemberMetadata
 
     func run() async throws {
         // This service stops after the data plane, so the cluster learns that the node is draining.
-        await cancelWhenGracefulShutdown { await self.watch() }
+        await cancelWhenGracefulShutdown { await self.publishChanges() }
     }
 
-    private func watch() async {
-        var published = self.info
+    private func publishChanges() async {
+        var published = self.metadata
         while (try? await Task.sleep(for: Self.interval)) != nil {
-            var info = self.info
-            info.isReady = self.readiness.report.ready
-            info.isDraining = self.readiness.isDraining
-            guard info != published else { continue }
-            published = info
-            self.cluster.setMetadata(info)
+            var metadata = self.metadata
+            metadata.isReady = self.readiness.report.ready
+            metadata.isDraining = self.readiness.isDraining
+            guard metadata != published else { continue }
+            published = metadata
+            self.cluster.setMetadata(metadata)
         }
     }
 }

@@ -8,7 +8,7 @@ import NIOCore
 /// Fetches lists of backends from URLs.
 final class RemoteListClient: Sendable {
     /// The capacity of the LRU cache of clients.
-    private static let clientMax = 64
+    private static let maxClient = 64
 
     private let eventLoop: any EventLoop
     private let logger: Logger
@@ -38,7 +38,7 @@ final class RemoteListClient: Sendable {
             }
         }
         do throws(HTTPClient.Failure) {
-            let request = HTTPClient.Request(address, headers: headers, timeout: list.timeout, sizeMax: list.maxSize)
+            let request = HTTPClient.Request(address, headers: headers, timeout: list.timeout, maxSize: list.maxSize)
             let response = try await client.send(request)
             return .response(status: response.status, headers: response.headers, body: response.body)
         } catch {
@@ -57,7 +57,7 @@ final class RemoteListClient: Sendable {
         let client = try HTTPClient(tls, eventLoop: self.eventLoop)
         self.clients.withLockedValue { clients in
             clients.append((tls, client))
-            if clients.count > Self.clientMax { clients.removeFirst() }
+            if clients.count > Self.maxClient { clients.removeFirst() }
         }
         return client
     }

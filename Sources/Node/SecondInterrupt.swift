@@ -5,7 +5,7 @@ import Glibc
 /// time.
 enum SecondInterrupt {
     /// The shell's exit status for a process killed by SIGINT.
-    private static let status: CInt = 128 + SIGINT
+    private static let exitStatus: CInt = 128 + SIGINT
 
     /// Starts counting signals before returning, so that the first one is not missed.
     static func watch() async {
@@ -14,7 +14,7 @@ enum SecondInterrupt {
         // The handler retains its source for the life of the process. On a busy host, one event can stand for several signals.
         source.setEventHandler {
             count += source.data
-            if count >= 2 { _exit(Self.status) }
+            if count >= 2 { _exit(Self.exitStatus) }
         }
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             source.setRegistrationHandler { continuation.resume() }

@@ -4,11 +4,11 @@ import UnixSignals
 
 /// Reloads the configuration on each SIGHUP, serially.
 struct ReloadSignalService: Service {
-    let reload: ConfigurationReloader
+    let reloader: ConfigurationReloader
 
     func run() async throws {
         for await _ in await UnixSignalsSequence(trapping: .sighup).cancelOnGracefulShutdown() {
-            _ = await self.reload.run()
+            _ = await self.reloader.run()
         }
     }
 }

@@ -55,8 +55,8 @@ extension ProxyServer {
         let keys = try self.stickyKeys(affected)
         let secured = try self.readCertificates(for: affected, previous: previous)
         let quicKeys = try self.quic.readKeys(for: configuration)
-        let collector = try self.collector(of: configuration)
-        let plan = try self.plan(configuration, listeners: listeners, cause: cause)
+        let collector = try self.makeOTLPClient(of: configuration)
+        let plan = try self.planListeners(configuration, listeners: listeners, cause: cause)
         let supervisors = try await self.supervisors(for: affected, keys: keys, secured: secured, previous: previous)
         let patch = ListPatch(count: configuration.pools.count, indices: previous.indices, elements: supervisors)
         let changes = zip(supervisors, affected.pools).compactMap { supervisor, pool in
@@ -67,7 +67,7 @@ extension ProxyServer {
         let new = supervisors.filter { previous.pool(of: $0) == nil }
         let replaced = previous.supervisors(except: supervisors)
         // From here on, the configuration can no longer be rejected.
-        self.spans.setCollector(collector)
+        self.spanExporter.setCollector(collector)
         self.quic.setKeys(quicKeys)
         let renewed = secured.compactMap(\.renewal).filter { $0.tls.apply($0.files) }.map(\.tls)
         try await self.controlLoop.submit {
@@ -101,13 +101,13 @@ extension ProxyServer {
         // The first health check results may have arrived before the event loops had the pools.
         try await self.controlLoop.submit { for supervisor in new { supervisor.update() } }.get()
         self.state.withLockedValue { state in
-            state.serve(configuration, by: patch)
+            state.apply(configuration, by: patch)
             state.listeners = plan.kept
         }
-        self.maps.removeUnusedFiles(configuration)
-        for listener in plan.kept { listener.slots.apply(listener.configured) }
-        await self.changeQUIC(adding: plan.quic)
-        let failure = await self.open(plan.fresh)
+        self.mapLoader.removeUnusedFiles(configuration)
+        for listener in plan.kept { listener.concurrencyLimits.apply(listener.configuration) }
+        await self.changeQUIC(adding: plan.quicSocketsByListener)
+        let failure = await self.open(plan.added)
         for listener in plan.removed {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])
             await listener.close { _ = await self.heartbeat() }
@@ -152,20 +152,20 @@ extension ProxyServer {
         /// The new settings of the kept listeners, keyed by their old names.
         var settings: [String: ListenerSettings] = [:]
         /// Listeners whose sockets were opened for this configuration.
-        var fresh: [BoundListener] = []
+        var added: [BoundListener] = []
         var removed: [OpenListener] = []
         /// The sockets of listeners that stay open and get HTTP/3, by their new names.
-        var quic: [String: [QUICSockets]] = [:]
+        var quicSocketsByListener: [String: [QUICSockets]] = [:]
     }
 
     /// Loads the maps, OIDC keys and ban exemptions that listener settings depend on.
     func loadListenerResources(_ configuration: Configuration) throws {
-        try self.maps.read(configuration)
+        try self.mapLoader.read(configuration)
         try self.oidcSessions.readKeys(for: configuration)
-        self.neverBanned.withLockedValue { $0 = configuration.banExemptions }
+        self.banExemptions.withLockedValue { $0 = configuration.banExemptions }
     }
 
-    private func plan(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause) throws
+    private func planListeners(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause) throws
         -> ListenerPlan
     {
         try self.loadListenerResources(configuration)
@@ -173,16 +173,16 @@ extension ProxyServer {
         plan.removed = listeners
         do {
             let allKept = configuration.listeners.map { listener in
-                let isPassed = self.inherited.contains { $0.isFor(listener) }
+                let isPassed = self.inheritedSockets.contains { $0.matches(listener) }
                 let kept = plan.removed.filter { $0.isListening(for: listener, isPassed: isPassed) }
                 plan.removed.removeAll { $0.isListening(for: listener, isPassed: isPassed) }
                 return kept
             }
             let retiring = RetiringSockets(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
-                if kept.isEmpty { plan.fresh += try self.bind(listener, beside: retiring) }
-                if let first = kept.first, !first.configured.http3 {
-                    plan.quic[listener.name] = try self.bindQUIC(
+                if kept.isEmpty { plan.added += try self.bind(listener, beside: retiring) }
+                if let first = kept.first, !first.configuration.http3 {
+                    plan.quicSocketsByListener[listener.name] = try self.bindQUIC(
                         for: listener,
                         at: first.address,
                         isInherited: first.isInherited
@@ -191,26 +191,27 @@ extension ProxyServer {
                 let previous = kept.first?.tls
                 let tls =
                     cause == .source && previous?.configured == listener.tls
-                    ? previous : try listener.tls.map { try ListenerTLS($0, issued: self.issued, previous: previous) }
+                    ? previous
+                    : try listener.tls.map { try ListenerTLS($0, issued: self.issuedCertificates, previous: previous) }
                 for var open in kept {
                     let host = Endpoint(open.address).hostHeader
                     let settings = try ListenerSettings(
                         listener,
                         fallbackHost: host,
                         tls: tls,
-                        limits: self.limits(open.slots),
-                        loopIdentity: self.loopIdentity,
+                        limits: self.sharedResources(open.concurrencyLimits),
+                        loopIdentity: self.cdnLoopID,
                         previous: cause == .source ? open.routes : nil
                     )
                     plan.settings[open.name] = settings
                     (open.tls, open.routes) = (tls, settings.routes)
                     open.name = listener.name
-                    open.configured = listener
+                    open.configuration = listener
                     plan.kept.append(open)
                 }
             }
         } catch {
-            for bound in plan.fresh { bound.socket.close() }
+            for bound in plan.added { bound.socket.close() }
             throw error
         }
         return plan
@@ -271,11 +272,12 @@ extension OpenListener {
     ///
     /// `isPassed` means that systemd passed a socket for the listener, which takes precedence over its address.
     fileprivate func isListening(for listener: Listener, isPassed: Bool) -> Bool {
-        guard self.acceptor?.isBroken == false, (self.configured.sessions == nil) == (listener.sessions == nil) else {
+        guard self.acceptor?.isBroken == false, (self.configuration.sessions == nil) == (listener.sessions == nil)
+        else {
             return false
         }
-        if self.isInherited { return self.configured.socket == listener.socket }
-        guard !isPassed, self.configured.address == listener.address else { return false }
+        if self.isInherited { return self.configuration.socket == listener.socket }
+        guard !isPassed, self.configuration.address == listener.address else { return false }
         if case .ip(_, port: 0) = listener.address { return self.name == listener.name }
         return true
     }

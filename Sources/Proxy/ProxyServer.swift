@@ -22,47 +22,47 @@ package final class ProxyServer: Sendable {
     let logger: Logger
     let supervisorFactory: PoolSupervisorFactory
     /// The sockets that systemd passed.
-    let inherited: [InheritedSocket]
+    let inheritedSockets: [InheritedSocket]
     /// The inherited sockets that can serve HTTP/3, by name.
-    let inheritedQUIC: [String: [QUICSockets]]
+    let inheritedQUICSockets: [String: [QUICSockets]]
     package let quic: QUICSharedState
     /// Applies the cluster's health reports and overrides.
     ///
     /// Use it only on the control event loop.
     package let cluster: ClusterBridge
     /// The token buckets of all rate limits; they outlive a reload.
-    let buckets = TokenBucketTable(salt: .random(in: .min ... .max))
+    let tokenBuckets = TokenBucketTable(salt: .random(in: .min ... .max))
     /// The connection count of each client, shared by all `client_limit` settings and kept across reloads.
-    let clientCounts = ClientConnectionCounts()
+    let clientConnectionCounts = ClientConnectionCounts()
     package let bans: BanTable
     package let oidcSessions: OIDCSessionRegistry
     /// The addresses exempt from bans in the configuration being compiled.
-    let neverBanned = NIOLockedValueBox<[AddressRange]>([])
+    let banExemptions = NIOLockedValueBox<[AddressRange]>([])
     /// Limit rejections that have not been logged yet.
     let rejectedClients = NIOLockedValueBox(RejectedClientLog())
     /// Limits certificate expiry warnings to one a day.
-    let expiryWarnings = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
+    let expiryWarningThrottle = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
     /// The cache of verified passwords and tokens, kept across reloads.
     let authCache = AuthResultCache()
     /// The lookup tables configured as `maps`.
-    let maps = MapLoader()
+    let mapLoader = MapLoader()
     /// The certificates obtained through ACME.
-    package let issued = IssuedCertificates()
+    package let issuedCertificates = IssuedCertificates()
     /// The node's ID in ``CDNLoopToken``.
     ///
     /// It is random because node names may repeat across clusters.
-    let loopIdentity = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"
+    let cdnLoopID = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     /// The limit on all requests; nil for none.
-    let requests: SlotCounter?
+    let requestCounter: SlotCounter?
     /// The limit on all client connections.
-    let clients: SlotCounter
+    let connectionCounter: SlotCounter
     /// The inputs of the connection limit.
     let capacity: NIOLockedValueBox<Capacity>
     let stickyKeys: StickyKeyLoader
     let accessLogs: NIOLockedValueBox<AccessLogs>
     /// The access log's loss counters, accumulated across reloads.
-    let accessLogCounts: LogLossCounters
-    let spans: SpanExporter
+    let accessLogLosses: LogLossCounters
+    let spanExporter: SpanExporter
     /// The Apus version reported to external systems.
     let version: String
     let state: NIOLockedValueBox<State>
@@ -70,16 +70,16 @@ package final class ProxyServer: Sendable {
     /// The current configuration and listeners, changed at startup, reload and shutdown.
     struct State {
         private(set) var configuration: Configuration
-        private var describedListeners: [ListenerReport]?
+        private var cachedListenerReports: [ListenerReport]?
         /// One per pool, in configuration order.
         private(set) var supervisors: [PoolSupervisor]
         private var cachedReadinessPools: [SharedPool]?
         private(set) var poolIndices: [String: Int]
         var listeners: [OpenListener] = []
         /// Sockets that are bound but not yet accepting.
-        var bound: [BoundListener] = []
+        var boundListeners: [BoundListener] = []
         /// The listener that is being registered with its event loop.
-        var opening: BoundListener?
+        var openingListener: BoundListener?
         /// Whether the listeners are closed or being closed.
         var isClosing = false
         /// Seeds the supervisors created by later reloads.
@@ -92,12 +92,12 @@ package final class ProxyServer: Sendable {
         }
 
         /// Records the configuration and supervisors applied by a reload.
-        mutating func serve(_ configuration: Configuration, by patch: ListPatch<PoolSupervisor>) {
+        mutating func apply(_ configuration: Configuration, by patch: ListPatch<PoolSupervisor>) {
             let displaced = patch.displaced(in: self.supervisors).map(\.shared)
             for pool in displaced { self.poolIndices[pool.settings.name] = nil }
             for (index, supervisor) in patch.changes { self.poolIndices[supervisor.shared.settings.name] = index }
             patch.apply(to: &self.supervisors)
-            (self.configuration, self.describedListeners) = (configuration, nil)
+            (self.configuration, self.cachedListenerReports) = (configuration, nil)
             if (displaced + patch.changes.map(\.element.shared)).contains(where: Self.affectsReadiness) {
                 self.cachedReadinessPools = nil
             }
@@ -130,21 +130,21 @@ package final class ProxyServer: Sendable {
         }
 
         /// Whether all listeners bound at startup are accepting.
-        var isOpen: Bool { self.bound.isEmpty && self.opening == nil }
+        var isOpen: Bool { self.boundListeners.isEmpty && self.openingListener == nil }
 
         /// Returns the configuration part of each listener's report.
         mutating func describeListeners() -> [ListenerReport] {
-            if let all = self.describedListeners { return all }
+            if let all = self.cachedListenerReports { return all }
             let pools = self.configuration.pools.map(\.name)
             let all = self.configuration.listeners.map { ListenerReport($0, pools: pools) }
-            self.describedListeners = all
+            self.cachedListenerReports = all
             return all
         }
 
-        mutating func takeBound() -> BoundListener? {
-            guard !self.isClosing, !self.bound.isEmpty else { return nil }
-            self.opening = self.bound.removeFirst()
-            return self.opening
+        mutating func takeBoundListener() -> BoundListener? {
+            guard !self.isClosing, !self.boundListeners.isEmpty else { return nil }
+            self.openingListener = self.boundListeners.removeFirst()
+            return self.openingListener
         }
     }
 
@@ -156,7 +156,7 @@ package final class ProxyServer: Sendable {
     ///   - loops: Creates the data plane's event loops.
     ///   - controlLoop: The event loop for health checks.
     ///   - logger: The operator log.
-    ///   - inherited: The sockets that systemd passed.
+    ///   - inheritedSockets: The sockets that systemd passed.
     ///   - stickyKeys: The keys of pools with sticky cookies.
     ///   - quic: The HTTP/3 keys and node identity.
     ///   - version: The Apus version.
@@ -171,7 +171,7 @@ package final class ProxyServer: Sendable {
         loops: WorkerFactory,
         controlLoop: any EventLoop,
         logger: Logger,
-        inherited: [InheritedSocket] = [],
+        inheritedSockets: [InheritedSocket] = [],
         stickyKeys: @escaping StickyKeyLoader = { _ in [:] },
         quic: QUICSharedState = QUICSharedState(),
         version: String = "",
@@ -180,20 +180,24 @@ package final class ProxyServer: Sendable {
         seed: UInt64
     ) throws {
         (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanTable(node: nodeName))
-        (self.inherited, self.inheritedQUIC, self.quic) = (inherited, QUICSockets.all(of: inherited), quic)
+        (self.inheritedSockets, self.inheritedQUICSockets, self.quic) = (
+            inheritedSockets, QUICSockets.all(of: inheritedSockets), quic
+        )
         (self.controlLoop, self.logger) = (controlLoop, logger)
-        self.oidcSessions = OIDCSessionRegistry(keys: quic.source, eventLoop: controlLoop, logger: logger)
+        self.oidcSessions = OIDCSessionRegistry(keys: quic.keySource, eventLoop: controlLoop, logger: logger)
         var (random, counts) = (FastGenerator(seed: seed), LogLossCounters())
         let accessLog = AccessLog(configuration.log, counts: counts)
-        self.accessLogCounts = counts
+        self.accessLogLosses = counts
         self.accessLogs = NIOLockedValueBox(AccessLogs(current: accessLog))
         let errorResponses = ErrorResponseWriter(nodeName: nodeName)
         // Do the throwing work first, while nothing is running that would need to be stopped.
         let keys = try stickyKeys(configuration)
         let secured = try configuration.pools.map { try BackendTLS.make(for: $0, logger: logger) }
-        self.spans = SpanExporter(logger: logger)
-        self.spans.setCollector(try Self.collector(of: configuration, for: nodeName, version: version, on: controlLoop))
-        let workers = try loops.workers(accessLog, errorResponses, &random)
+        self.spanExporter = SpanExporter(logger: logger)
+        self.spanExporter.setCollector(
+            try Self.makeOTLPClient(of: configuration, for: nodeName, version: version, on: controlLoop)
+        )
+        let workers = try loops.makeWorkers(accessLog, errorResponses, &random)
         self.workers = workers
         let supervisorFactory = PoolSupervisorFactory(
             workers: workers,
@@ -203,7 +207,7 @@ package final class ProxyServer: Sendable {
                 nodeName: nodeName,
                 zone: configuration.node.zone,
                 isClustered: configuration.cluster != nil,
-                connectFailures: failedToConnect,
+                onConnectFailure: failedToConnect,
                 now: now
             ),
             logger: logger
@@ -211,21 +215,21 @@ package final class ProxyServer: Sendable {
         self.supervisorFactory = supervisorFactory
         self.cluster = ClusterBridge(
             gossipInterval: configuration.cluster?.gossipInterval ?? .milliseconds(100),
-            buckets: self.buckets,
-            clients: self.clientCounts,
+            buckets: self.tokenBuckets,
+            clients: self.clientConnectionCounts,
             logger: logger
         )
         let supervisors = zip(configuration.pools, secured).map { pool, tls in
             supervisorFactory.make(pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
         }
-        self.requests = configuration.node.maxRequests.map { SlotCounter(limit: $0) }
+        self.requestCounter = configuration.node.maxRequests.map { SlotCounter(limit: $0) }
         let capacity = Self.initialCapacity(configuration.node, loops: workers.count)
         self.capacity = NIOLockedValueBox(capacity)
-        let clients = SlotCounter(limit: capacity.ceiling.value)
-        self.clients = clients
+        let connectionCounter = SlotCounter(limit: capacity.connectionLimit.value)
+        self.connectionCounter = connectionCounter
         for worker in workers {
-            worker.clients.slots = clients
-            worker.spans.exporter = self.spans
+            worker.clientCapacity.connectionCounter = connectionCounter
+            worker.spans.exporter = self.spanExporter
             worker.setPeers(workers)
             worker.apply(ListPatch(all: supervisors.map(\.shared)), snapshots: supervisors.snapshots)
         }
@@ -246,7 +250,7 @@ package final class ProxyServer: Sendable {
             self.quic.setKeys(try self.quic.readKeys(for: configuration))
             for listener in configuration.listeners {
                 let bound = try self.bind(listener)
-                self.state.withLockedValue { $0.bound += bound }
+                self.state.withLockedValue { $0.boundListeners += bound }
             }
         } catch {
             await self.stopAccepting()
@@ -267,11 +271,11 @@ package final class ProxyServer: Sendable {
     ///
     /// - Throws: The error from registering a listener with its event loop, after closing all listeners.
     package func beginAccepting() async throws {
-        while let bound = self.state.withLockedValue({ $0.takeBound() }) {
+        while let bound = self.state.withLockedValue({ $0.takeBoundListener() }) {
             do {
                 await self.register(try await self.open(bound))
             } catch {
-                self.state.withLockedValue { $0.opening = nil }
+                self.state.withLockedValue { $0.openingListener = nil }
                 await self.stopAccepting()
                 throw error
             }
@@ -281,7 +285,7 @@ package final class ProxyServer: Sendable {
     /// Records a newly opened listener, or closes it if shutdown has started.
     func register(_ open: OpenListener) async {
         let isClosing = self.state.withLockedValue { state in
-            state.opening = nil
+            state.openingListener = nil
             if !state.isClosing { state.listeners.append(open) }
             return state.isClosing
         }
@@ -291,7 +295,7 @@ package final class ProxyServer: Sendable {
     /// The listeners' names and the addresses they are bound to, with the ports that the kernel chose.
     package var listeners: [(name: String, address: Endpoint)] {
         self.state.withLockedValue { state in
-            let bound = [state.opening].compactMap(\.self) + state.bound
+            let bound = [state.openingListener].compactMap(\.self) + state.boundListeners
             return state.listeners.map { ($0.name, Endpoint($0.address)) }
                 + bound.map { ($0.listener.name, Endpoint($0.socket.localAddress)) }
         }
@@ -328,11 +332,11 @@ package final class ProxyServer: Sendable {
     package func stopAccepting() async {
         let (open, bound) = self.state.withLockedValue { state in
             state.isClosing = true
-            let before = (state.listeners, state.bound)
+            let before = (state.listeners, state.boundListeners)
             for index in state.listeners.indices {
                 (state.listeners[index].acceptor, state.listeners[index].quic) = (nil, [])
             }
-            state.bound = []
+            state.boundListeners = []
             return before
         }
         for listener in bound { listener.socket.close() }
@@ -385,9 +389,9 @@ package final class ProxyServer: Sendable {
         }.get()
         for worker in self.workers {
             try? await worker.eventLoop.submit { worker.stop() }.get()
-            try? await worker.sockets.shutdownGracefully()
+            try? await worker.socketLoop.shutdownGracefully()
         }
         await self.closeAccessLogs()
-        await self.spans.finish()
+        await self.spanExporter.finish()
     }
 }

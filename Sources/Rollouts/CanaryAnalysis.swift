@@ -19,13 +19,13 @@ struct CanaryAnalysis {
     ///
     /// The next constant is the number of consecutive slices with backends down or an unhealthy node that fails the
     /// canary.
-    private static let slicesMin = 4
-    private static let unhealthySlicesMax = 3
+    private static let minSlices = 4
+    private static let maxUnhealthySlices = 3
     /// Thresholds in standard deviations above the limit.
     ///
     /// `worse` fails the canary during observation, and `worseAtLast` once time has run out. Above `doubtful`,
     /// observation continues.
-    private static let deviations = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
+    private static let deviationThresholds = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
 
     let canaries: Set<String>
     /// The length of a slice in milliseconds.
@@ -35,17 +35,17 @@ struct CanaryAnalysis {
     ///
     /// The last slice is still open.
     private var slices = [RequestOutcomes()]
-    private(set) var total = RequestOutcomes()
+    private(set) var canaryOutcomes = RequestOutcomes()
     /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
     private(set) var hasNewSlice = false
     /// The control nodes' outcomes, by host.
-    private var others: [String: RequestOutcomes] = [:]
-    private var last: [String: RolloutNodeStatus]
-    private var trouble: (slices: Int, text: String) = (0, "")
+    private var controlOutcomesByHost: [String: RequestOutcomes] = [:]
+    private var lastStatuses: [String: RolloutNodeStatus]
+    private var unhealthyStreak: (slices: Int, text: String) = (0, "")
 
     /// Starts an analysis from the statuses of the canary and control nodes.
     init(watching canaries: Set<String>, _ statuses: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
-        (self.canaries, last) = (canaries, statuses)
+        (self.canaries, lastStatuses) = (canaries, statuses)
         sliceTime = min(max(time / 20, 1_000), 5_000)
         sliceEnd = now + sliceTime
     }
@@ -55,29 +55,30 @@ struct CanaryAnalysis {
     /// Returns the name of a canary that has restarted, if any.
     mutating func add(_ statuses: [String: RolloutNodeStatus], now: UInt64) -> String? {
         for (name, status) in statuses {
-            guard let former = last.updateValue(status, forKey: name) else { continue }
+            guard let former = lastStatuses.updateValue(status, forKey: name) else { continue }
             guard former.processNonce == status.processNonce else {
                 if canaries.contains(name) { return name } else { continue }
             }
             let added = status.current.outcomes - former.current.outcomes
             if canaries.contains(name) {
                 slices[slices.count - 1] = slices[slices.count - 1] + added
-                total = total + added
+                canaryOutcomes = canaryOutcomes + added
             } else {
-                others[status.host] = others[status.host, default: RequestOutcomes()] + added
+                controlOutcomesByHost[status.host] =
+                    controlOutcomesByHost[status.host, default: RequestOutcomes()] + added
             }
         }
         hasNewSlice = now >= sliceEnd
         guard hasNewSlice else { return nil }
         slices.append(RequestOutcomes())
         sliceEnd = now + sliceTime
-        trouble = currentHealthProblem.map { (trouble.slices + 1, $0) } ?? (0, "")
+        unhealthyStreak = currentHealthProblem.map { (unhealthyStreak.slices + 1, $0) } ?? (0, "")
         return nil
     }
 
     private var currentHealthProblem: String? {
-        let elsewhere = last.filter { !canaries.contains($0.key) }.map(\.value.current.backendsDown).max() ?? 0
-        for (name, node) in last.sorted(by: { $0.key < $1.key }) where canaries.contains(name) {
+        let elsewhere = lastStatuses.filter { !canaries.contains($0.key) }.map(\.value.current.backendsDown).max() ?? 0
+        for (name, node) in lastStatuses.sorted(by: { $0.key < $1.key }) where canaries.contains(name) {
             if node.baseline.isHealthy, !node.current.isHealthy { return "\(name) is not ready any more" }
             if node.current.backendsDown > max(elsewhere, node.baseline.backendsDown) {
                 return
@@ -92,23 +93,23 @@ struct CanaryAnalysis {
     /// `isDue` means that the observation time has elapsed, so fewer slices must suffice. `isLast` means that it cannot
     /// be extended.
     func evaluate(isDue: Bool, isLast: Bool) -> (findings: [String], isInDoubt: Bool) {
-        if trouble.slices >= Self.unhealthySlicesMax { return ([trouble.text], false) }
-        guard slices.count > Self.slicesMin || isDue else { return ([], true) }
-        let before = (own: sum(ofWatched: true), others: sum(ofWatched: false))
-        let now = (own: total, others: others.values.reduce(RequestOutcomes(), +))
+        if unhealthyStreak.slices >= Self.maxUnhealthySlices { return ([unhealthyStreak.text], false) }
+        guard slices.count > Self.minSlices || isDue else { return ([], true) }
+        let before = (own: baselineOutcomes(ofWatched: true), others: baselineOutcomes(ofWatched: false))
+        let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomes(), +))
         let signals: [Signal] = [
             Signal(label: "failed", margin: 0.005, needsControl: false) { $0.failures },
             Signal(label: "were refused", margin: 0.02, needsControl: true) { $0.rejections },
-            Self.slowness(among: [before.own, now.others]),
+            Self.latencySignal(among: [before.own, now.others]),
         ]
-        let deviations = signals.map { deviation(by: $0, before: before, others: now.others) }
-        let worse = isLast ? Self.deviations.worseAtLast : Self.deviations.worse
+        let deviations = signals.map { deviation(by: $0, before: before, controlOutcomesByHost: now.others) }
+        let worse = isLast ? Self.deviationThresholds.worseAtLast : Self.deviationThresholds.worse
         var found = zip(signals, deviations).filter { $1 > worse }.map { signal, _ in
-            func share(_ all: RequestOutcomes) -> String {
-                all.requests == 0 ? "no requests" : Self.percent(Self.share(signal, all))
+            func rate(_ all: RequestOutcomes) -> String {
+                all.requests == 0 ? "no requests" : Self.percent(Self.rate(signal, all))
             }
-            return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.label), \(share(now.own)); "
-                + "on other hosts \(share(now.others)), and before \(share(before.own))"
+            return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.label), \(rate(now.own)); "
+                + "on other hosts \(rate(now.others)), and before \(rate(before.own))"
         }
         let reasons = now.own.reasons.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
         if !found.isEmpty, !reasons.isEmpty {
@@ -123,11 +124,11 @@ struct CanaryAnalysis {
                 "\(now.own.requests) requests received; its previous share of traffic predicts \(Int(min(expected, 1e15)))"
             )
         }
-        return (found, currentHealthProblem != nil || deviations.contains { $0 > Self.deviations.doubtful })
+        return (found, currentHealthProblem != nil || deviations.contains { $0 > Self.deviationThresholds.doubtful })
     }
 
-    private func sum(ofWatched isWatched: Bool) -> RequestOutcomes {
-        last.filter { canaries.contains($0.key) == isWatched }.reduce(RequestOutcomes()) {
+    private func baselineOutcomes(ofWatched isWatched: Bool) -> RequestOutcomes {
+        lastStatuses.filter { canaries.contains($0.key) == isWatched }.reduce(RequestOutcomes()) {
             $0 + $1.value.baseline.outcomes
         }
     }
@@ -136,30 +137,30 @@ struct CanaryAnalysis {
     private func deviation(
         by signal: Signal,
         before: (own: RequestOutcomes, others: RequestOutcomes),
-        others: RequestOutcomes
+        controlOutcomesByHost: RequestOutcomes
     ) -> Double {
-        let control = before.own.requests + others.requests
-        guard control >= 50 || !signal.needsControl, signal.count(total) >= 3 else { return -.infinity }
-        let own = Self.conservativeShare(signal, before.own)
-        let baselineGap = max(0, own - Self.share(signal, before.others))
-        let worstHost = self.others.values.map { Self.conservativeShare(signal, $0) }.max() ?? 0
-        let baseline = min(1, max(own, Self.share(signal, others) + baselineGap, worstHost))
+        let control = before.own.requests + controlOutcomesByHost.requests
+        guard control >= 50 || !signal.needsControl, signal.count(canaryOutcomes) >= 3 else { return -.infinity }
+        let own = Self.conservativeRate(signal, before.own)
+        let baselineGap = max(0, own - Self.rate(signal, before.others))
+        let worstHost = self.controlOutcomesByHost.values.map { Self.conservativeRate(signal, $0) }.max() ?? 0
+        let baseline = min(1, max(own, Self.rate(signal, controlOutcomesByHost) + baselineGap, worstHost))
         let limit =
             baseline * 1.25 + signal.margin + 2 * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
         let kept = slices.map { (found: Double(signal.count($0)), allowed: limit * Double($0.requests)) }
-            .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(slices.count > Self.slicesMin ? 2 : 0)
+            .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(slices.count > Self.minSlices ? 2 : 0)
         // Twice the square root of a Poisson count has a standard deviation of one.
         return 2 * (kept.reduce(0) { $0 + $1.found }.squareRoot() - kept.reduce(0) { $0 + $1.allowed }.squareRoot())
     }
 
     /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
-    private static func conservativeShare(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+    private static func conservativeRate(_ signal: Signal, _ all: RequestOutcomes) -> Double {
         let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
         return min(1, root * root / Double(max(1, all.requests)))
     }
 
     /// The signal for requests slower than both twice the baseline's p90 and 25 ms.
-    private static func slowness(among controls: [RequestOutcomes]) -> Signal {
+    private static func latencySignal(among controls: [RequestOutcomes]) -> Signal {
         let baseline = controls.map { control -> Int in
             var rest = control.durations.reduce(0, +) * 9 / 10
             return control.durations.firstIndex { count in
@@ -167,15 +168,18 @@ struct CanaryAnalysis {
                 return rest <= 0
             } ?? 0
         }
-        let lowest = TrafficStats.bounds.firstIndex(of: 25_000) ?? 0
-        let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.bounds.count - 1)
-        return Signal(label: "took more than \(TrafficStats.bounds[bound] / 1_000) ms", margin: 0.1, needsControl: true)
-        {
+        let lowest = TrafficStats.durationBucketBounds.firstIndex(of: 25_000) ?? 0
+        let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.durationBucketBounds.count - 1)
+        return Signal(
+            label: "took more than \(TrafficStats.durationBucketBounds[bound] / 1_000) ms",
+            margin: 0.1,
+            needsControl: true
+        ) {
             $0.durations.dropFirst(bound + 1).reduce(0, +)
         }
     }
 
-    private static func share(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+    private static func rate(_ signal: Signal, _ all: RequestOutcomes) -> Double {
         all.requests == 0 ? 0 : min(1, Double(signal.count(all)) / Double(all.requests))
     }
 

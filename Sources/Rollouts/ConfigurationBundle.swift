@@ -37,7 +37,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     /// The maximum total size in bytes and the maximum number of files.
     package static let limits = (size: 64 << 20, files: 2_000)
     /// The maximum size of a packed bundle in bytes.
-    package static let packedSizeMax = limits.size + (2 << 20)
+    package static let maxPackedSize = limits.size + (2 << 20)
 
     /// The files, starting with the main configuration file.
     package private(set) var files: [File] = []
@@ -87,7 +87,9 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
                 continue
             }
             let own = name.lastIndex(of: "/").map { String(name[...$0]) } ?? ""
-            for (values, isInclude) in [(document["include"]?.texts ?? [], true), (document.referencedFiles, false)] {
+            for (values, isInclude) in [
+                (document["include"]?.stringValues ?? [], true), (document.referencedFiles, false),
+            ] {
                 for (text, line) in values where !text.hasPrefix("/") && !text.contains("${") {
                     waiting.append((isInclude ? own + text : text, "\(directory + name):\(line): ", isInclude))
                 }
@@ -95,7 +97,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         }
     }
 
-    package var matches: [String: [String]] {
+    package var pathsByIncludePattern: [String: [String]] {
         Dictionary(patterns.map { ($0.pattern, $0.paths) }) { first, _ in first }
     }
 
@@ -112,11 +114,11 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
 
 extension YAMLDocument {
     /// All strings in the value, each with its line number.
-    fileprivate var texts: [(text: String, line: Int)] {
+    fileprivate var stringValues: [(text: String, line: Int)] {
         switch value {
         case .text(let text): [(text, line)]
-        case .list(let elements): elements.flatMap(\.texts)
-        case .mapping(let entries): entries.flatMap(\.document.texts)
+        case .list(let elements): elements.flatMap(\.stringValues)
+        case .mapping(let entries): entries.flatMap(\.document.stringValues)
         }
     }
 
@@ -137,6 +139,6 @@ extension YAMLDocument {
             ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
         }
         // A table that is not a string has inline entries instead of a file.
-        return (pages + tables.filter(\.children.isEmpty)).flatMap(\.texts)
+        return (pages + tables.filter(\.children.isEmpty)).flatMap(\.stringValues)
     }
 }

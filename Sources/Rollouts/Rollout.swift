@@ -38,7 +38,7 @@ package struct Rollout: Packable, Sendable, Equatable {
         /// The start time in Unix milliseconds, for display only.
         ///
         /// 0 if the step has not started.
-        package var began: UInt64 = 0
+        package var startedAt: UInt64 = 0
 
         package init() {}
 
@@ -46,7 +46,7 @@ package struct Rollout: Packable, Sendable, Equatable {
 
         package mutating func pack(_ packer: inout Packer) {
             packer.strings(&hosts)
-            packer.number(&began)
+            packer.number(&startedAt)
         }
     }
 
@@ -55,7 +55,7 @@ package struct Rollout: Packable, Sendable, Equatable {
         /// The minimum time to observe the canary host, in milliseconds.
         package var observationTime: UInt64 = 60_000
         /// The number of requests that the canary must receive.
-        package var requestsMin = 500
+        package var minRequests = 500
         package var author = ""
         package var note = ""
 
@@ -66,13 +66,13 @@ package struct Rollout: Packable, Sendable, Equatable {
     package var id: UInt64 = 0
     package var revision = Revision()
     /// The revision served before, or nil if hosts served only their local files.
-    package var base: Revision?
+    package var baseRevision: Revision?
     package var options = Options()
     /// The node to which the bundle was uploaded.
     package var origin = ""
     package var steps: [Step] = []
     /// The number of steps started, which is 0 during validation.
-    package var step = 0
+    package var startedStepCount = 0
     package var state = State.running
     /// The reasons the rollout failed.
     package var reasons: [String] = []
@@ -87,22 +87,23 @@ package struct Rollout: Packable, Sendable, Equatable {
 
     /// The revision that a host should serve at this stage of the rollout.
     package func revision(for host: String) -> Revision? {
-        state == .done || state == .running && steps.prefix(step).contains { $0.hosts.contains(host) } ? revision : base
+        state == .done || state == .running && steps.prefix(startedStepCount).contains { $0.hosts.contains(host) }
+            ? revision : baseRevision
     }
 
     /// The sort key that decides between different rollouts.
     ///
     /// The higher value wins.
-    var rank: (Int, Int, UInt64) { (revision.number, hosts.count, id) }
+    var precedence: (Int, Int, UInt64) { (revision.number, hosts.count, id) }
 
     /// Orders two copies of the same rollout by progress, without relying on clocks.
     func isFurther(than other: Self) -> Bool {
         func progress(_ one: Self) -> (Int, Int) {
             switch one.state {
-            case .running: (0, 2 * one.step)
-            case .abandoned: (0, 2 * one.step + 1)
+            case .running: (0, 2 * one.startedStepCount)
+            case .abandoned: (0, 2 * one.startedStepCount + 1)
             case .done: (1, 0)
-            case .rejected: (2, one.step)
+            case .rejected: (2, one.startedStepCount)
             }
         }
         guard progress(self) == progress(other) else { return progress(self) > progress(other) }
@@ -113,14 +114,14 @@ package struct Rollout: Packable, Sendable, Equatable {
         packer.number(&id)
         packer.number(&revision.number)
         packer.string(&revision.hash)
-        packer.optional(&base)
+        packer.optional(&baseRevision)
         packer.number(&options.observationTime)
-        packer.number(&options.requestsMin)
+        packer.number(&options.minRequests)
         packer.string(&options.author)
         packer.string(&options.note)
         packer.string(&origin)
         packer.list(&steps)
-        packer.number(&step)
+        packer.number(&startedStepCount)
         packer.name(&state, unknown: .abandoned)
         packer.strings(&reasons)
         packer.number(&times.began)
@@ -132,7 +133,7 @@ package struct Rollout: Packable, Sendable, Equatable {
 ///
 /// Histories converge regardless of the order in which nodes merge them.
 package struct RolloutHistory: Packable, Sendable, Equatable {
-    package static let countMax = 10
+    package static let maxCount = 10
 
     /// The rollouts by descending precedence, so the current one is first.
     package private(set) var rollouts: [Rollout] = []
@@ -142,19 +143,21 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
     package var current: Rollout? { rollouts.first }
 
     /// The revision served by hosts that no running rollout has reached.
-    package var stable: Revision? { current.flatMap { $0.state == .done ? $0.revision : $0.base } }
+    package var stableRevision: Revision? { current.flatMap { $0.state == .done ? $0.revision : $0.baseRevision } }
 
     /// The revision before the stable one, if known.
-    package var previous: Revision? { rollouts.first { $0.revision == stable }?.base }
+    package var previousRevision: Revision? { rollouts.first { $0.revision == stableRevision }?.baseRevision }
 
     /// The hashes of the bundles that nodes keep.
-    package var hashes: Set<String> { Set(rollouts.flatMap { [$0.revision, $0.base] }.compactMap { $0?.hash }) }
+    package var bundleHashes: Set<String> {
+        Set(rollouts.flatMap { [$0.revision, $0.baseRevision] }.compactMap { $0?.hash })
+    }
 
     /// Returns the revision with a number.
     ///
     /// If two share the number, returns the one that won.
     package func revision(_ number: Int) -> Revision? {
-        (rollouts.map(\.revision) + rollouts.compactMap(\.base)).first { $0.number == number }
+        (rollouts.map(\.revision) + rollouts.compactMap(\.baseRevision)).first { $0.number == number }
     }
 
     package mutating func merge(_ others: [Rollout]) {
@@ -165,10 +168,10 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
             }
             if other.isFurther(than: rollouts[index]) { rollouts[index] = other }
         }
-        rollouts.sort { $0.rank > $1.rank }
+        rollouts.sort { $0.precedence > $1.precedence }
         // Keep the rollout of the served revision, however many have failed since.
-        let served = stable
-        rollouts = rollouts.enumerated().filter { $0.offset < Self.countMax || $0.element.revision == served }.map(
+        let served = stableRevision
+        rollouts = rollouts.enumerated().filter { $0.offset < Self.maxCount || $0.element.revision == served }.map(
             \.element
         )
     }

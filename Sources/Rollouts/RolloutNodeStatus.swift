@@ -10,7 +10,7 @@ package struct RequestOutcomes: Packable, Sendable, Equatable {
     /// Failures and rejections by status and by reason, for display.
     package var reasons: [String: Int] = [:]
     /// A latency histogram with the buckets of ``TrafficStats/bounds`` plus an overflow bucket.
-    package var durations = [Int](repeating: 0, count: TrafficStats.bounds.count + 1)
+    package var durations = [Int](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
 
     package init() {}
 

@@ -13,13 +13,13 @@ package struct RolloutStateMachine: Sendable {
     /// unresponsive leader.
     private static let timeouts: (check: UInt64, step: UInt64, leader: UInt64) = (300_000, 20_000, 5_000)
     /// The factor by which observation may be extended if traffic is low or the result is inconclusive.
-    private static let watchFactor: UInt64 = 10
+    private static let maxObservationFactor: UInt64 = 10
 
     /// The leader's state for the current step.
     private struct StepState {
         let id: UInt64
         let step: Int
-        var began: UInt64
+        var startedAt: UInt64
         /// The last time at which all of the step's nodes were present and serving the revision.
         var lastAllServing: UInt64
         var analysis: CanaryAnalysis?
@@ -43,7 +43,7 @@ package struct RolloutStateMachine: Sendable {
     package var desiredRevision: Revision? { history.current?.revision(for: host) }
 
     /// The running rollout, if it includes this node's host.
-    package var running: Rollout? {
+    package var runningRollout: Rollout? {
         history.current.flatMap { $0.state == .running && $0.hosts.contains(host) ? $0 : nil }
     }
 
@@ -59,8 +59,8 @@ package struct RolloutStateMachine: Sendable {
     /// Whether this node should lead.
     ///
     /// `living` maps each live node, including this one, to its host.
-    package func leads(as name: String, among living: [String: String], now: UInt64) -> Bool {
-        guard let hosts = running?.hosts else { return false }
+    package func shouldLead(as name: String, among living: [String: String], now: UInt64) -> Bool {
+        guard let hosts = runningRollout?.hosts else { return false }
         let before = living.count { $0.key < name && hosts.contains($0.value) }
         return before == 0 || now - min(lastLeaderContact, now) > Self.timeouts.leader * UInt64(min(before, 3))
     }
@@ -91,17 +91,17 @@ package struct RolloutStateMachine: Sendable {
         }
         var rollout = draft
         rollout.revision.number = (history.current?.revision.number ?? 0) + 1
-        (rollout.base, rollout.steps) = (history.stable, Self.steps(for: nodes))
+        (rollout.baseRevision, rollout.steps) = (history.stableRevision, Self.planSteps(for: nodes))
         // Hosts without listeners get no requests, so there is nothing to observe.
         if !nodes.contains(where: \.hasListeners) {
-            (rollout.options.observationTime, rollout.options.requestsMin) = (0, 0)
+            (rollout.options.observationTime, rollout.options.minRequests) = (0, 0)
         }
         history.merge([rollout])
         lastLeaderContact = now
     }
 
     /// Plans the steps: one host with median traffic, then one host per remaining zone, then the rest in three batches.
-    private static func steps(for nodes: [RolloutNodeStatus]) -> [Rollout.Step] {
+    private static func planSteps(for nodes: [RolloutNodeStatus]) -> [Rollout.Step] {
         let hosts = Dictionary(grouping: nodes, by: \.host)
         func requests(_ host: String) -> Int {
             hosts[host, default: []].reduce(0) { $0 + $1.baseline.outcomes.requests }
@@ -147,33 +147,36 @@ package struct RolloutStateMachine: Sendable {
     ///   - living: See ``shouldLead(as:among:now:)``.
     ///   - now: The monotonic time.
     ///   - clock: The time in Unix milliseconds, for display only.
-    package mutating func lead(
+    package mutating func advance(
         _ statuses: [String: RolloutNodeStatus],
         living: [String: String],
         now: UInt64,
         clock: UInt64
     ) {
-        guard let rollout = running else { return becomeFollower() }
+        guard let rollout = runningRollout else { return becomeFollower() }
         var stepState =
-            self.stepState.flatMap { $0.id == rollout.id && $0.step == rollout.step ? $0 : nil }
-            ?? StepState(id: rollout.id, step: rollout.step, began: now, lastAllServing: now)
-        let hosts = rollout.step == 0 ? rollout.hosts : rollout.steps.prefix(rollout.step).last?.hosts ?? []
+            self.stepState.flatMap { $0.id == rollout.id && $0.step == rollout.startedStepCount ? $0 : nil }
+            ?? StepState(id: rollout.id, step: rollout.startedStepCount, startedAt: now, lastAllServing: now)
+        let hosts =
+            rollout.startedStepCount == 0
+            ? rollout.hosts : rollout.steps.prefix(rollout.startedStepCount).last?.hosts ?? []
         let nodes = Set(living.filter { hosts.contains($0.value) && statuses[$0.key]?.isParticipating != false }.keys)
         let errors = Self.errors(
             of: statuses.filter { $0.value.validatedRolloutID == rollout.id && rollout.hosts.contains($0.value.host) }
         )
         let verdict: Verdict
-        if rollout.step == 0 {
+        if rollout.startedStepCount == 0 {
             let missing = nodes.filter { statuses[$0]?.validatedRolloutID != rollout.id }.sorted()
             // After the first error, wait briefly for the other nodes, so the operator sees all errors at once.
-            let isLate = now - stepState.began > (errors.isEmpty ? Self.timeouts.check : Self.timeouts.leader)
+            let isLate = now - stepState.startedAt > (errors.isEmpty ? Self.timeouts.check : Self.timeouts.leader)
             verdict =
                 if !missing.isEmpty, !isLate {
-                    .wait("waiting for validation on \(Self.listed(missing))")
+                    .wait("waiting for validation on \(Self.truncatedList(missing))")
                 } else if !errors.isEmpty {
                     .end(.rejected, errors)
                 } else {
-                    missing.isEmpty ? .pass : .end(.abandoned, ["validation timed out on \(Self.listed(missing))"])
+                    missing.isEmpty
+                        ? .pass : .end(.abandoned, ["validation timed out on \(Self.truncatedList(missing))"])
                 }
         } else {
             verdict =
@@ -184,11 +187,11 @@ package struct RolloutStateMachine: Sendable {
         switch verdict {
         case .wait(let text): progress = text
         case .end(let state, let reasons): end(rollout, as: state, reasons, clock: clock)
-        case .pass where rollout.step >= rollout.steps.count: end(rollout, as: .done, [], clock: clock)
+        case .pass where rollout.startedStepCount >= rollout.steps.count: end(rollout, as: .done, [], clock: clock)
         case .pass:
             var next = rollout
-            next.steps[rollout.step].began = clock
-            next.step += 1
+            next.steps[rollout.startedStepCount].startedAt = clock
+            next.startedStepCount += 1
             history.merge([next])
         }
     }
@@ -208,11 +211,11 @@ package struct RolloutStateMachine: Sendable {
                 names[error, default: []].append(name)
             }
         }
-        return order.map { "\(listed(names[$0] ?? [])): \($0)" }
+        return order.map { "\(truncatedList(names[$0] ?? [])): \($0)" }
     }
 
     /// Lists the first few names and counts the rest.
-    private static func listed(_ names: [String]) -> String {
+    private static func truncatedList(_ names: [String]) -> String {
         names.prefix(6).joined(separator: ", ") + (names.count > 6 ? " and \(names.count - 6) more" : "")
     }
 
@@ -226,8 +229,8 @@ package struct RolloutStateMachine: Sendable {
         _ stepState: inout StepState,
         now: UInt64
     ) -> Verdict {
-        let isFirst = rollout.step == 1
-        let hosts = listed(rollout.steps.prefix(rollout.step).last?.hosts ?? [])
+        let isFirst = rollout.startedStepCount == 1
+        let hosts = truncatedList(rollout.steps.prefix(rollout.startedStepCount).last?.hosts ?? [])
         let watched = stepState.analysis?.canaries ?? nodes
         let serving = Set(watched.filter { statuses[$0]?.servedRevision == rollout.revision })
         let areAllServing = serving == watched && !(isFirst && watched.isEmpty)
@@ -246,7 +249,7 @@ package struct RolloutStateMachine: Sendable {
         }
         let time = isFirst ? rollout.options.observationTime : rollout.options.observationTime / 6
         if stepState.analysis == nil {
-            (stepState.analysis, stepState.began) = (
+            (stepState.analysis, stepState.startedAt) = (
                 CanaryAnalysis(watching: serving, compared, for: time, now: now), now
             )
         }
@@ -254,17 +257,17 @@ package struct RolloutStateMachine: Sendable {
             return .end(.rejected, ["\(name) restarted with the new revision"])
         }
         guard time > 0, let analysis = stepState.analysis else { return .pass }
-        let (elapsed, requests) = (now - stepState.began, analysis.total.requests)
-        let lacksRequests = isFirst && requests < rollout.options.requestsMin
+        let (elapsed, requests) = (now - stepState.startedAt, analysis.canaryOutcomes.requests)
+        let lacksRequests = isFirst && requests < rollout.options.minRequests
         let isDue = elapsed >= time && !lacksRequests
-        let isLast = analysis.hasNewSlice && elapsed >= watchFactor * max(time, 2_000)
+        let isLast = analysis.hasNewSlice && elapsed >= maxObservationFactor * max(time, 2_000)
         if analysis.hasNewSlice {
             let (findings, isInDoubt) = analysis.evaluate(isDue: isDue, isLast: isLast)
             guard findings.isEmpty else { return .end(.rejected, findings.map { "\(hosts): \($0)" }) }
             if isDue, !isInDoubt { return .pass }
         }
         guard isLast else {
-            let wanted = lacksRequests ? " of \(rollout.options.requestsMin)" : ""
+            let wanted = lacksRequests ? " of \(rollout.options.minRequests)" : ""
             return .wait("watching \(hosts): \(elapsed / 1_000) of \(time / 1_000) s, \(requests)\(wanted) requests")
         }
         let remedy = "send more traffic, or lower --requests"

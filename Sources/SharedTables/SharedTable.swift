@@ -10,7 +10,7 @@ import Synchronization
 package final class SharedTable: Sendable {
     private struct Slot {
         var entry: SharedTableEntry
-        var change: UInt64
+        var sequenceNumber: UInt64
     }
 
     private struct Contents {
@@ -36,7 +36,7 @@ package final class SharedTable: Sendable {
     private let limits: (entries: Int, bytes: Int)
     private let tableID: UInt64
     private let changeCount = Atomic<UInt64>(0)
-    private let unsent = Mutex<[SharedTableRecord]>([])
+    private let unsentRecords = Mutex<[SharedTableRecord]>([])
     /// Yields when there are local changes to send.
     package let updates: AsyncStream<Void>
     private let updateContinuation: AsyncStream<Void>.Continuation
@@ -51,11 +51,11 @@ package final class SharedTable: Sendable {
     }
 
     /// The total number of writes, or 0 if the table has always been empty.
-    package var changes: UInt64 { changeCount.load(ordering: .relaxed) }
+    package var writeCount: UInt64 { changeCount.load(ordering: .relaxed) }
 
     /// The entry for a key, even if it has ended.
     package subscript(key: SharedTableKey) -> SharedTableEntry? {
-        changes == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.entry }
+        writeCount == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.entry }
     }
 
     private func shard(of key: SharedTableKey) -> Shard {
@@ -78,13 +78,13 @@ package final class SharedTable: Sendable {
         }
         guard let made else { return nil }
         // Members pull any change dropped here through their cursors.
-        unsent.withLock { if $0.count < 8_192 { $0.append(SharedTableRecord(key, made)) } }
-        announce()
+        unsentRecords.withLock { if $0.count < 8_192 { $0.append(SharedTableRecord(key, made)) } }
+        signalUpdate()
         return made
     }
 
     /// Wakes the consumer of ``updates``.
-    package func announce() { updateContinuation.yield() }
+    package func signalUpdate() { updateContinuation.yield() }
 
     /// Merges records from another member or from a file.
     package func merge(_ records: [SharedTableRecord], now: UInt64) {
@@ -106,7 +106,7 @@ package final class SharedTable: Sendable {
         if contents.slots.count >= limits.entries || contents.bytes + entry.content.count > limits.bytes {
             Self.evict(in: &contents)
         }
-        let slot = Slot(entry: entry, change: changeCount.add(1, ordering: .relaxed).newValue)
+        let slot = Slot(entry: entry, sequenceNumber: changeCount.add(1, ordering: .relaxed).newValue)
         contents.bytes +=
             entry.content.count - (contents.slots.updateValue(slot, forKey: key)?.entry.content.count ?? 0)
     }
@@ -122,7 +122,7 @@ package final class SharedTable: Sendable {
     }
 
     /// Deletes expired entries.
-    package func sweep(now: UInt64) {
+    package func removeExpired(now: UInt64) {
         for shard in shards {
             shard.contents.withLock { contents in
                 for key in contents.slots.compactMap({ $0.value.entry.expiry <= now ? $0.key : nil }) {
@@ -137,10 +137,10 @@ package final class SharedTable: Sendable {
 
     /// Removes and returns up to one page of unsent local changes.
     package func takeUnsent() -> [SharedTableRecord] {
-        unsent.withLock { unsent in
-            let taken = Array(unsent.prefix(Self.count(fitting: unsent.lazy.map(\.entry.content.count))))
-            unsent.removeFirst(taken.count)
-            if !unsent.isEmpty { announce() }
+        unsentRecords.withLock { unsentRecords in
+            let taken = Array(unsentRecords.prefix(Self.count(fitting: unsentRecords.lazy.map(\.entry.content.count))))
+            unsentRecords.removeFirst(taken.count)
+            if !unsentRecords.isEmpty { signalUpdate() }
             return taken
         }
     }
@@ -157,12 +157,12 @@ package final class SharedTable: Sendable {
 
     /// The entries that were stored after a cursor, in their order.
     package func page(after cursor: SharedTableCursor) -> SharedTablePage {
-        let (first, last) = (cursor.tableID == tableID ? cursor.change : 0, changes)
+        let (first, last) = (cursor.tableID == tableID ? cursor.lastSequenceNumber : 0, writeCount)
         var found: [(key: SharedTableKey, change: UInt64, size: Int)] = []
         for shard in shards where first < last {
             shard.contents.withLock { contents in
-                for (key, slot) in contents.slots where slot.change > first && slot.change <= last {
-                    found.append((key, slot.change, slot.entry.content.count))
+                for (key, slot) in contents.slots where slot.sequenceNumber > first && slot.sequenceNumber <= last {
+                    found.append((key, slot.sequenceNumber, slot.entry.content.count))
                 }
             }
         }
@@ -171,13 +171,13 @@ package final class SharedTable: Sendable {
         var page = SharedTablePage(taken.compactMap { one in self[one.key].map { SharedTableRecord(one.key, $0) } })
         page.hasMore = taken.count < found.count
         page.cursor.tableID = tableID
-        page.cursor.change = page.hasMore ? taken.last?.change ?? first : last
+        page.cursor.lastSequenceNumber = page.hasMore ? taken.last?.change ?? first : last
         return page
     }
 
     /// Passes all records to `body` in batches, without holding a lock.
     package func forEachBatch(_ body: ([SharedTableRecord]) -> Void) {
-        for shard in shards where changes > 0 {
+        for shard in shards where writeCount > 0 {
             body(shard.contents.withLock { $0.slots.map { SharedTableRecord($0.key, $0.value.entry) } })
         }
     }
@@ -185,10 +185,10 @@ package final class SharedTable: Sendable {
 
 /// The file format: a header line, then pages with a four-byte length prefix each.
 extension SharedTable {
-    private static let firstLine = Array("apus entries 1\n".utf8)
+    private static let fileHeader = Array("apus entries 1\n".utf8)
 
     package var fileBytes: [UInt8] {
-        var bytes = Self.firstLine
+        var bytes = Self.fileHeader
         forEachBatch { records in
             let page = Packer.bytes(SharedTablePage(records))
             bytes += withUnsafeBytes(of: UInt32(page.count).bigEndian) { Array($0) }
@@ -201,8 +201,8 @@ extension SharedTable {
     ///
     /// Returns false for an unknown format or a corrupt file, whose leading intact pages are still merged.
     package func read(file bytes: [UInt8], now: UInt64) -> Bool {
-        guard bytes.starts(with: Self.firstLine) else { return false }
-        var rest = bytes.dropFirst(Self.firstLine.count)
+        guard bytes.starts(with: Self.fileHeader) else { return false }
+        var rest = bytes.dropFirst(Self.fileHeader.count)
         while !rest.isEmpty {
             let length = rest.prefix(4).reduce(0) { $0 << 8 | Int($1) }
             guard length <= rest.count - 4,

@@ -31,7 +31,7 @@ package struct SharedTableEntry: Sendable, Equatable {
     /// When the entry is deleted.
     package var expiry: UInt64
     /// A value that can be read without parsing the content.
-    package var number: UInt32 = 0
+    package var inlineValue: UInt32 = 0
     /// Whether a full table evicts all other entries first.
     package var isEvictedLast = false
     package var content: [UInt8] = []
@@ -42,7 +42,7 @@ package struct SharedTableEntry: Sendable, Equatable {
     ///
     /// The order is the same on all members.
     func replaces(_ other: Self) -> Bool {
-        let (own, others) = ((time, end, expiry, number), (other.time, other.end, other.expiry, other.number))
+        let (own, others) = ((time, end, expiry, inlineValue), (other.time, other.end, other.expiry, other.inlineValue))
         return own == others ? other.content.lexicographicallyPrecedes(content) : own > others
     }
 }
@@ -61,7 +61,7 @@ package struct SharedTableRecord: Packable, Sendable, Equatable {
         packer.number(&entry.time)
         packer.number(&entry.end)
         packer.number(&entry.expiry)
-        packer.number(&entry.number)
+        packer.number(&entry.inlineValue)
         packer.flag(&entry.isEvictedLast)
         packer.data(&entry.content)
     }
@@ -72,13 +72,13 @@ package struct SharedTableCursor: Packable, Sendable, Equatable {
     /// Distinguishes the table from that of an earlier process.
     var tableID: UInt64 = 0
     /// The number of the last change that was read.
-    var change: UInt64 = 0
+    var lastSequenceNumber: UInt64 = 0
 
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&tableID)
-        packer.number(&change)
+        packer.number(&lastSequenceNumber)
     }
 }
 

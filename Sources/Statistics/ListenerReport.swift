@@ -23,7 +23,7 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     package var accepted = 0
     package var acceptFailures = 0
     /// Local error responses and aborts before a pool was chosen, by reason.
-    package var reasons: [String: Int] = [:]
+    package var errorsByReason: [String: Int] = [:]
     /// Redirects and fixed responses from routes, by status code.
     package var localResponses: [String: Int] = [:]
     /// TLS handshakes that were completed; nil for a listener without certificates.
@@ -77,13 +77,13 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     /// A UDP listener's datagram and session counters.
     package struct Datagrams: Sendable, Equatable {
         /// Forwarded datagrams by direction: `in` from clients, `out` from backends.
-        package var passed: [String: Int] = [:]
+        package var forwardedByDirection: [String: Int] = [:]
         /// Forwarded bytes by direction.
         package var bytes: [String: Int] = [:]
         /// Datagrams that were lost, by reason.
-        package var losses: [String: Int] = [:]
+        package var dropsByReason: [String: Int] = [:]
         /// Ended sessions by reason.
-        package var ends: [String: Int] = [:]
+        package var endedSessionsByReason: [String: Int] = [:]
 
         package init() {}
     }

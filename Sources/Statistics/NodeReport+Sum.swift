@@ -1,8 +1,8 @@
 extension NodeReport {
     /// The maximum number of log messages in a cluster report.
-    private static let messagesMax = 50
+    private static let maxMessages = 50
     /// Seconds within which all members have noticed an event.
-    private static let eventSeconds: Int64 = 30
+    private static let duplicateWindowSeconds: Int64 = 30
 
     /// Prepares one member's report as the base to which the others are added.
     package mutating func begin(as member: String) {
@@ -28,13 +28,13 @@ extension NodeReport {
         originErrors += other.originErrors.filter { !known.contains($0) }
         for message in other.messages { add(message, of: member) }
         messages.sort { ($0.time, $0.member) < ($1.time, $1.member) }
-        messages.removeFirst(max(0, messages.count - Self.messagesMax))
+        messages.removeFirst(max(0, messages.count - Self.maxMessages))
     }
 
     /// Adds another member's log message, merging messages about the same event.
     private mutating func add(_ message: LoggedMessage, of member: String) {
         let same = messages.lastIndex { known in
-            abs(known.time - message.time) <= Self.eventSeconds && known.text == message.text
+            abs(known.time - message.time) <= Self.duplicateWindowSeconds && known.text == message.text
                 && known.member != member && known.otherMembers?.contains(member) != true
         }
         guard let same else {

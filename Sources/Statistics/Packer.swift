@@ -57,7 +57,7 @@ package struct Packer: Sendable {
     /// Marks the input as malformed.
     ///
     /// Remaining fields keep their values.
-    package mutating func fail() {
+    package mutating func markMalformed() {
         isMalformed = true
         position = end
     }
@@ -91,7 +91,7 @@ package struct Packer: Sendable {
             if byte < 0x80 { return result }
             shift += 7
         }
-        fail()
+        markMalformed()
         return nil
     }
 
@@ -120,7 +120,7 @@ package struct Packer: Sendable {
         }
         guard position < end else { return }
         number(&length)
-        guard length <= end - position else { return fail() }
+        guard length <= end - position else { return markMalformed() }
         value = String(decoding: bytes[position..<position + length], as: UTF8.self)
         position += length
     }
@@ -135,7 +135,7 @@ package struct Packer: Sendable {
         }
         guard position < end else { return }
         number(&length)
-        guard length <= end - position else { return fail() }
+        guard length <= end - position else { return markMalformed() }
         value = Array(bytes[position..<position + length])
         position += length
     }
@@ -181,7 +181,7 @@ package struct Packer: Sendable {
         }
         guard position < end else { return }
         number(&count)
-        guard count <= (end - position) / Self.lengthSize else { return fail() }
+        guard count <= (end - position) / Self.lengthSize else { return markMalformed() }
         list = []
         list.reserveCapacity(count)
         for _ in 0..<count where !isMalformed {
@@ -204,10 +204,10 @@ package struct Packer: Sendable {
             for index in 0..<Self.lengthSize { bytes[mark + index] = UInt8(truncatingIfNeeded: length >> (8 * index)) }
             return
         }
-        guard end - position >= Self.lengthSize else { return fail() }
+        guard end - position >= Self.lengthSize else { return markMalformed() }
         let length = (0..<Self.lengthSize).reduce(0) { $0 | Int(bytes[position + $1]) << (8 * $1) }
         position += Self.lengthSize
-        guard length <= end - position else { return fail() }
+        guard length <= end - position else { return markMalformed() }
         let outerEnd = end
         end = position + length
         body(&self)

@@ -27,7 +27,7 @@ package struct PoolReport: Sendable, Equatable {
     /// Responses by status code.
     package var responses: [String: Int] = [:]
     /// Local error responses and aborted requests, by reason.
-    package var reasons: [String: Int] = [:]
+    package var errorsByReason: [String: Int] = [:]
     /// Rejected backend responses, by the rule they violated.
     package var invalidResponses: [String: Int] = [:]
     /// Seconds from the end of a request's head to the end of its response.
@@ -37,9 +37,9 @@ package struct PoolReport: Sendable, Equatable {
     /// Response bytes, including heads.
     package var responseBytes = 0
     /// Requests by sticky routing outcome.
-    package var sessions: [String: Int] = [:]
+    package var stickyOutcomes: [String: Int] = [:]
     /// Requests mirrored to this pool.
-    package var mirrors = 0
+    package var mirroredRequests = 0
     package var mirrorsDropped = 0
     /// Retries that the pool's budget or limit forbade.
     package var retriesRejected = 0

@@ -19,22 +19,22 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
     /// The requester's clock in Unix milliseconds.
     ///
     /// Earlier releases send 0.
-    private var clock: UInt64 = 0
+    private var requesterTime: UInt64 = 0
 
     package init() {}
 
-    package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, clock: UInt64 = 0) {
+    package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, requesterTime: UInt64 = 0) {
         code = content.rawValue
         pool = backend?.name
         self.backend = backend?.child
         self.after = after
-        self.clock = clock
+        self.requesterTime = requesterTime
     }
 
     /// Returns how many steps the requester's clock is ahead of `now`, in Unix milliseconds.
     package func stepsAhead(of now: UInt64) -> Int64 {
-        guard clock > 0 else { return 0 }
-        return TrafficHistory.steps(from: now, to: clock)
+        guard requesterTime > 0 else { return 0 }
+        return TrafficHistory.steps(from: now, to: requesterTime)
     }
 
     /// The requested content, or nil if this release does not know the code.
@@ -45,6 +45,6 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
         packer.string(&pool)
         packer.string(&backend)
         packer.number(&after)
-        packer.number(&clock)
+        packer.number(&requesterTime)
     }
 }

@@ -5,7 +5,7 @@
 package struct TrafficHistory: Sendable {
     /// The length of a step in seconds.
     package static let stepSeconds = 5
-    package static let stepsMax = 180
+    package static let maxSteps = 180
 
     /// Returns the last complete step at a Unix time in milliseconds.
     ///
@@ -45,11 +45,11 @@ package struct TrafficHistory: Sendable {
     private var steps: [Step] = []
     /// Sorted by ID.
     private var lifetimes: [Lifetime] = []
-    private var nextLifetime = 0
+    private var nextLifetimeID = 0
     /// The node and pool subjects, by lifetime ID.
     private var topLevelSubjects: [Int: TrafficSubject] = [:]
     /// The most recent subjects and their lifetime IDs.
-    private var present: (subjects: TrafficSubjectList, stays: [Int])?
+    private var currentSubjects: (subjects: TrafficSubjectList, stays: [Int])?
 
     package init() {}
 
@@ -73,10 +73,11 @@ package struct TrafficHistory: Sendable {
         // Remove future steps after the wall clock was set back.
         if let last, last > number { removeSteps(after: number) }
         guard last != number else { return }
-        if steps.count >= Self.stepsMax { steps.removeFirst(steps.count - Self.stepsMax + 1) }
+        if steps.count >= Self.maxSteps { steps.removeFirst(steps.count - Self.maxSteps + 1) }
         let numbers =
-            present.flatMap { $0.subjects === subjects ? $0.stays : nil } ?? updateLifetimes(subjects, at: number)
-        present = (subjects, numbers)
+            currentSubjects.flatMap { $0.subjects === subjects ? $0.stays : nil }
+            ?? updateLifetimes(subjects, at: number)
+        currentSubjects = (subjects, numbers)
         let row = CounterRow(entries: zip(numbers, tallies).filter { $0.1 != TrafficStats() }.sorted { $0.0 < $1.0 })
         steps.append(Step(number: number, bytes: Packer.bytes(row)))
         let oldest = steps[0].number
@@ -91,10 +92,10 @@ package struct TrafficHistory: Sendable {
         for index in lifetimes.indices where lifetimes[index].end == .max { lasting[lifetimes[index].hash] = index }
         let numbers = subjects.hashes.prefix(subjects.historyCount).enumerated().map { position, hash in
             if let index = lasting.removeValue(forKey: hash) { return lifetimes[index].number }
-            defer { nextLifetime += 1 }
-            lifetimes.append(Lifetime(number: nextLifetime, hash: hash, first: step))
-            if position < subjects.topLevel.count { topLevelSubjects[nextLifetime] = subjects.topLevel[position] }
-            return nextLifetime
+            defer { nextLifetimeID += 1 }
+            lifetimes.append(Lifetime(number: nextLifetimeID, hash: hash, first: step))
+            if position < subjects.topLevel.count { topLevelSubjects[nextLifetimeID] = subjects.topLevel[position] }
+            return nextLifetimeID
         }
         for index in lasting.values { lifetimes[index].end = step }
         return numbers
@@ -105,7 +106,7 @@ package struct TrafficHistory: Sendable {
         let end = last.map { $0 + 1 } ?? 0
         removeLifetimes { $0.first >= end }
         for index in lifetimes.indices { lifetimes[index].end = min(lifetimes[index].end, end) }
-        present = nil
+        currentSubjects = nil
     }
 
     private mutating func removeLifetimes(where isOver: (Lifetime) -> Bool) {

@@ -8,7 +8,7 @@ package struct TrafficStats: Sendable, Equatable {
     /// A final bucket counts longer durations.
     ///
     /// They must not change, since nodes exchange counts by bucket.
-    package static let bounds: [UInt32] = [
+    package static let durationBucketBounds: [UInt32] = [
         500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000,
         10_000_000, 30_000_000, 60_000_000,
     ]
@@ -50,7 +50,7 @@ package struct TrafficStats: Sendable, Equatable {
 
     /// Builds the bucket array from each bucket's `count`, or an empty one if all are 0.
     private static func durations(_ count: (Int) -> UInt32) -> [UInt32] {
-        let indices = 0..<bounds.count + 1
+        let indices = 0..<durationBucketBounds.count + 1
         return indices.contains { count($0) != 0 } ? indices.map(count) : []
     }
 
@@ -130,13 +130,13 @@ package struct TrafficStats: Sendable, Equatable {
         var rest = all * quantile
         for (index, count) in counts.enumerated() where count > 0 {
             guard rest > count else {
-                let from = index == 0 ? 0 : Double(Self.bounds[index - 1])
-                let to = Double(Self.bounds[min(index, Self.bounds.count - 1)])
+                let from = index == 0 ? 0 : Double(Self.durationBucketBounds[index - 1])
+                let to = Double(Self.durationBucketBounds[min(index, Self.durationBucketBounds.count - 1)])
                 return (from + (to - from) * rest / count) / 1_000_000
             }
             rest -= count
         }
-        return Self.bounds.last.map { Double($0) / 1_000_000 }
+        return Self.durationBucketBounds.last.map { Double($0) / 1_000_000 }
     }
 }
 
@@ -156,8 +156,8 @@ extension TrafficStats: Packable {
         packer.number(&count)
         guard count > 0 else { return }
         let low = Int(first) - Self.packedBucketOffset
-        guard low >= 0, low + Int(count) <= Self.bounds.count + 1 else { return packer.fail() }
-        if packer.isReading { durations = Array(repeating: 0, count: Self.bounds.count + 1) }
+        guard low >= 0, low + Int(count) <= Self.durationBucketBounds.count + 1 else { return packer.markMalformed() }
+        if packer.isReading { durations = Array(repeating: 0, count: Self.durationBucketBounds.count + 1) }
         for bound in low..<low + Int(count) {
             var number = durations[bound]
             packer.number(&number)

@@ -6,7 +6,7 @@ import Glibc
 /// Without systemd every call does nothing.
 package enum ServiceManager {
     /// Reports that the node serves traffic, or has applied a new configuration.
-    package static func ready(status: String) {
+    package static func notifyReady(status: String) {
         self.notify("READY=1\nSTATUS=\(self.singleLine(status))")
     }
 
@@ -14,7 +14,7 @@ package enum ServiceManager {
     ///
     /// The message contains a timestamp by which systemd distinguishes reloads (`Type=notify-reload`, systemd 253);
     /// older versions ignore it.
-    package static func reloading() {
+    package static func notifyReloading() {
         var now = timespec()
         clock_gettime(CLOCK_MONOTONIC, &now)
         let microseconds = UInt64(now.tv_sec) * 1_000_000 + UInt64(now.tv_nsec) / 1_000
@@ -22,7 +22,7 @@ package enum ServiceManager {
     }
 
     /// Reports that the node is shutting down.
-    package static func stopping(status: String) {
+    package static func notifyStopping(status: String) {
         self.notify("STOPPING=1\nSTATUS=\(self.singleLine(status))")
     }
 
@@ -32,7 +32,7 @@ package enum ServiceManager {
     }
 
     /// Reports that the node still works; to be called at least every ``watchdogInterval``.
-    package static func watchdog() {
+    package static func pingWatchdog() {
         self.notify("WATCHDOG=1")
     }
 

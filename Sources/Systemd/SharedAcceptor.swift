@@ -47,13 +47,13 @@ package final class SharedAcceptor: Sendable {
     /// Milliseconds between two attempts while descriptors or memory have run out.
     private static let exhaustionRetryDelay: CInt = 100
     /// Microseconds that an accept may block.
-    private static let blockingMax = 10_000
+    private static let maxBlocking = 10_000
 
     private let socket: CInt
     /// The longest time in milliseconds that the thread waits for a connection; -1 for no limit.
-    private let waitMax: CInt
+    private let maxWait: CInt
     /// The epoll instance that watches the socket and the pipe.
-    private let poller: CInt
+    private let epollFD: CInt
     /// The ends of a pipe that stops the thread: it watches the first, and ``stop()`` closes the second.
     private let stopPipe: (watched: CInt, held: CInt)
     private let hooks: Hooks
@@ -80,28 +80,28 @@ package final class SharedAcceptor: Sendable {
         // Another process may clear the non-blocking flag, which all share: systemd does so for each service without
         // NonBlocking=yes. Then this timeout limits how long an accept blocks when there is no connection. If the descriptor is
         // no socket, the first accept reports it.
-        var blockingMax = timeval(tv_sec: 0, tv_usec: Self.blockingMax)
-        _ = setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &blockingMax, socklen_t(MemoryLayout<timeval>.size))
-        let poller = clinux_epoll_create(O_CLOEXEC)
-        guard poller >= 0 else { throw SystemFailure(call: "epoll_create1", errno: errno) }
+        var maxBlocking = timeval(tv_sec: 0, tv_usec: Self.maxBlocking)
+        _ = setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &maxBlocking, socklen_t(MemoryLayout<timeval>.size))
+        let epollFD = clinux_epoll_create(O_CLOEXEC)
+        guard epollFD >= 0 else { throw SystemFailure(call: "epoll_create1", errno: errno) }
         var ends: [CInt] = [-1, -1]
         guard pipe(&ends) == 0 else {
-            defer { close(poller) }
+            defer { close(epollFD) }
             throw SystemFailure(call: "pipe", errno: errno)
         }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         let acceptor = SharedAcceptor(
             socket: socket,
-            waitMax: isShared ? Self.pollInterval : -1,
-            poller: poller,
+            maxWait: isShared ? Self.pollInterval : -1,
+            epollFD: epollFD,
             stopPipe: (ends[0], ends[1]),
             hooks: hooks
         )
         var event = clinux_event(events: CLINUX_READABLE, data: UInt64(ends[0]))
-        _ = clinux_epoll_control(poller, CLINUX_WATCH, ends[0], &event)
+        _ = clinux_epoll_control(epollFD, CLINUX_WATCH, ends[0], &event)
         let status = acceptor.startThread()
         guard status == 0 else {
-            for descriptor in ends + [poller] { close(descriptor) }
+            for descriptor in ends + [epollFD] { close(descriptor) }
             throw SystemFailure(call: "pthread_create", errno: status)
         }
         return acceptor
@@ -109,14 +109,14 @@ package final class SharedAcceptor: Sendable {
 
     private init(
         socket: CInt,
-        waitMax: CInt,
-        poller: CInt,
+        maxWait: CInt,
+        epollFD: CInt,
         stopPipe: (watched: CInt, held: CInt),
         hooks: Hooks
     ) {
         self.socket = socket
-        self.waitMax = waitMax
-        self.poller = poller
+        self.maxWait = maxWait
+        self.epollFD = epollFD
         self.stopPipe = stopPipe
         self.hooks = hooks
         self.thread = Mutex(nil)
@@ -136,7 +136,7 @@ package final class SharedAcceptor: Sendable {
         close(self.stopPipe.held)
         pthread_join(thread, nil)
         // The epoll instance is closed first, because it watches the others.
-        for descriptor in [self.poller, self.stopPipe.watched, self.socket] { close(descriptor) }
+        for descriptor in [self.epollFD, self.stopPipe.watched, self.socket] { close(descriptor) }
     }
 
     private func startThread() -> CInt {
@@ -199,10 +199,10 @@ package final class SharedAcceptor: Sendable {
     private func waitExclusively() -> PollResult {
         // A newly added watch is last in the queue, and immediately reports connections that are waiting already.
         var event = clinux_event(events: CLINUX_READABLE | CLINUX_EXCLUSIVE, data: UInt64(self.socket))
-        guard clinux_epoll_control(self.poller, CLINUX_WATCH, self.socket, &event) == 0 else { return .broken(errno) }
-        defer { _ = clinux_epoll_control(self.poller, CLINUX_UNWATCH, self.socket, &event) }
+        guard clinux_epoll_control(self.epollFD, CLINUX_WATCH, self.socket, &event) == 0 else { return .broken(errno) }
+        defer { _ = clinux_epoll_control(self.epollFD, CLINUX_UNWATCH, self.socket, &event) }
         var events = [clinux_event(), clinux_event()]
-        let count = clinux_epoll_wait(self.poller, &events, 2, self.waitMax)
+        let count = clinux_epoll_wait(self.epollFD, &events, 2, self.maxWait)
         for index in 0..<max(0, Int(count)) where events[index].data == UInt64(self.socket) {
             guard events[index].events == CLINUX_READABLE else { return .broken(EBADF) }
             // Recheck both, since they may have changed during the wait. If this process declines, another finds the

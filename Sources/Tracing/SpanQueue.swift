@@ -31,7 +31,7 @@ package struct SpanQueue: Sendable {
     /// It doubles with each failure.
     private static let backoff: (first: Double, longest: Double) = (1, 60)
     /// The longest `Retry-After` that is honored, in seconds.
-    private static let retryAfterMax = 600.0
+    private static let maxRetryAfter = 600.0
 
     /// The numbers of spans so far.
     package private(set) var counts = Counts()
@@ -41,8 +41,8 @@ package struct SpanQueue: Sendable {
     private var batches: [SpanBatch] = []
     private var queuedBytes = 0
     /// The number of consecutive failed exports.
-    private var failures = 0
-    private var nextTry = 0.0
+    private var consecutiveFailures = 0
+    private var nextAttemptAt = 0.0
 
     package init(limit: Int) { self.limit = limit }
 
@@ -72,7 +72,7 @@ package struct SpanQueue: Sendable {
     ///
     /// Returns none during backoff.
     package mutating func take(now: Double) -> [SpanBatch] {
-        guard now >= self.nextTry else { return [] }
+        guard now >= self.nextAttemptAt else { return [] }
         var size = 0
         let count = self.batches.prefix { batch in
             size += batch.bytes.count
@@ -92,14 +92,14 @@ package struct SpanQueue: Sendable {
             let rejected = min(max(0, rejected), count)
             self.counts.exported += UInt64(count - rejected)
             self.counts.rejected += UInt64(rejected)
-            self.failures = 0
+            self.consecutiveFailures = 0
         case .rejected:
             self.counts.rejected += UInt64(count)
-            self.failures = 0
+            self.consecutiveFailures = 0
         case .retryable(let seconds):
-            let delay = min(Self.backoff.longest, Self.backoff.first * Double(1 << min(self.failures, 10)))
-            self.failures += 1
-            self.nextTry = now + (seconds.map { min(Self.retryAfterMax, max(0, Double($0))) } ?? delay)
+            let delay = min(Self.backoff.longest, Self.backoff.first * Double(1 << min(self.consecutiveFailures, 10)))
+            self.consecutiveFailures += 1
+            self.nextAttemptAt = now + (seconds.map { min(Self.maxRetryAfter, max(0, Double($0))) } ?? delay)
             self.batches.insert(contentsOf: message, at: 0)
             self.queuedBytes += message.reduce(0) { $0 + $1.bytes.count }
             self.dropOverflow()
@@ -107,9 +107,9 @@ package struct SpanQueue: Sendable {
     }
 
     /// Clears the backoff, since the collector may have changed.
-    package mutating func resetBackoff() { (self.failures, self.nextTry) = (0, 0) }
+    package mutating func resetBackoff() { (self.consecutiveFailures, self.nextAttemptAt) = (0, 0) }
 
-    package mutating func drop() {
+    package mutating func dropAll() {
         self.counts.dropped += self.batches.reduce(0) { $0 + UInt64($1.count) }
         self.batches = []
         self.queuedBytes = 0

@@ -4,18 +4,18 @@
 package struct SpanRecord: Sendable {
     package let context: TraceContext
     /// Whether the `tracestate` that the client has sent applies to this span.
-    package let keepsState: Bool
+    package let keepsTraceState: Bool
     /// The route's paths for the span name, or empty if they are unknown.
     package var paths = ""
     /// The encoded fields of the `Span` message; nil if the span is unsampled or has ended.
     private var fields: [UInt8]?
 
     /// The reserved capacity in bytes, which is enough for most spans.
-    private static let usualSize = 1_000
+    private static let initialCapacity = 1_000
     /// OTLP's SPAN_KIND_SERVER.
-    private static let server = 2
+    private static let serverSpanKind = 2
     /// The span flags that mark the parent as known to be remote.
-    private static let remoteParent: UInt32 = 0x300
+    private static let remoteParentFlags: UInt32 = 0x300
 
     /// Starts a span.
     ///
@@ -25,22 +25,22 @@ package struct SpanRecord: Sendable {
     ///   - state: The `tracestate` value, if one applies.
     package init(_ context: TraceContext, parent: TraceContext?, state: UnsafeRawBufferPointer? = nil) {
         self.context = context
-        self.keepsState = state != nil
+        self.keepsTraceState = state != nil
         guard context.isSampled else { return }
         var fields: [UInt8] = []
-        fields.reserveCapacity(Self.usualSize)
+        fields.reserveCapacity(Self.initialCapacity)
         fields.append(field: 1, length: 16)
         fields.append(identifier: context.trace.high)
         fields.append(identifier: context.trace.low)
         fields.append(field: 2, length: 8)
         fields.append(identifier: context.span)
-        if let state { fields.append(field: 3, SpanSanitizer.members(of: state)) }
+        if let state { fields.append(field: 3, SpanSanitizer.truncatedTraceState(of: state)) }
         if let parent {
             fields.append(field: 4, length: 8)
             fields.append(identifier: parent.span)
         }
-        fields.append(field: 6, Self.server)
-        fields.append(field: 16, fixed32: UInt32(context.flags) | (parent == nil ? 0 : Self.remoteParent))
+        fields.append(field: 6, Self.serverSpanKind)
+        fields.append(field: 16, fixed32: UInt32(context.flags) | (parent == nil ? 0 : Self.remoteParentFlags))
         self.fields = fields
     }
 

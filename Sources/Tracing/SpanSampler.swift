@@ -25,12 +25,12 @@ package struct SpanSampler: Sendable, Equatable {
     ///   - forced: The request's explicit sampling decision, which takes precedence.
     ///   - random: Random numbers for the IDs.
     /// - Returns: The context of this node's span.
-    package func begin(
+    package func makeContext(
         parent: TraceContext?,
         forced: Bool?,
         random: (UInt64, UInt64, UInt64)
     ) -> TraceContext {
-        if let parent { return parent.next(span: random.0, isSampled: forced ?? parent.isSampled) }
+        if let parent { return parent.child(span: random.0, isSampled: forced ?? parent.isSampled) }
         let isSampled = forced ?? (random.2 & Self.mask >= self.threshold)
         let trace = TraceContext.TraceID(high: random.1, low: random.2)
         return TraceContext(trace: trace, span: random.0, flags: isSampled ? 1 : 0)

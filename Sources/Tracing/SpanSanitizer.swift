@@ -20,7 +20,7 @@ enum SpanSanitizer {
     }
 
     /// Truncates a valid `tracestate` at a member boundary, since a partial member would invalidate all of it.
-    static func members(of state: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    static func truncatedTraceState(of state: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard state.count > self.limit else { return state }
         let end = state.prefix(self.limit + 1).lastIndex(of: UInt8(ascii: ",")) ?? 0
         return UnsafeRawBufferPointer(rebasing: state[..<end])

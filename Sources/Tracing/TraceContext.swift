@@ -29,7 +29,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     package var isSampled: Bool { self.flags & Self.sampled != 0 }
 
     /// Another span of the same trace.
-    func next(span: UInt64, isSampled: Bool) -> Self {
+    func child(span: UInt64, isSampled: Bool) -> Self {
         let others = self.flags & ~Self.sampled
         return Self(trace: self.trace, span: span, flags: isSampled ? others | Self.sampled : others)
     }

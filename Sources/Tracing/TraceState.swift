@@ -5,13 +5,13 @@ package struct TraceState {
     /// The maximum number of list members across all headers.
     private static let memberLimit = 32
     /// The maximum length of a key or value in bytes.
-    private static let partLimit = 256
+    private static let maxKeyOrValueLength = 256
 
-    private var members = 0
+    private var memberCount = 0
     private var isMalformed = false
 
     /// Whether there is a valid, nonempty state to propagate.
-    package var isValid: Bool { self.members > 0 && !self.isMalformed }
+    package var isValid: Bool { self.memberCount > 0 && !self.isMalformed }
 
     package init() {}
 
@@ -21,8 +21,8 @@ package struct TraceState {
             let member = Self.trimmed(member)
             // Empty members are allowed and ignored.
             guard !member.isEmpty else { continue }
-            self.members += 1
-            if self.members > Self.memberLimit || !Self.isMember(member) { self.isMalformed = true }
+            self.memberCount += 1
+            if self.memberCount > Self.memberLimit || !Self.isMember(member) { self.isMalformed = true }
             guard !self.isMalformed else { return }
         }
     }
@@ -38,8 +38,8 @@ package struct TraceState {
     private static func isMember(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
         let key = member.prefix { $0 != UInt8(ascii: "=") }
         let value = member.dropFirst(key.count + 1)
-        guard let first = key.first, self.isAlphanumeric(first), (1...self.partLimit).contains(value.count),
-            key.count <= self.partLimit
+        guard let first = key.first, self.isAlphanumeric(first), (1...self.maxKeyOrValueLength).contains(value.count),
+            key.count <= self.maxKeyOrValueLength
         else { return false }
         return key.allSatisfy { self.isAlphanumeric($0) || "_-*/@".utf8.contains($0) }
             && value.allSatisfy { (0x20...0x7E).contains($0) && $0 != UInt8(ascii: "=") }

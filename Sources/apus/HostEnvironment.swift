@@ -4,11 +4,11 @@ import Glibc
 
 /// Gives the configuration loader access to the host's files and environment variables.
 struct HostEnvironment: ConfigurationEnvironment {
-    var sizeMax = Configuration.fileSizeLimit
+    var maxSize = Configuration.fileSizeLimit
 
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
         do throws(FileReadError) {
-            return try FileContents(path: path, maxSize: sizeMax).bytes
+            return try FileContents(path: path, maxSize: maxSize).bytes
         } catch {
             throw error == .directory ? .directory : .failure(error.text)
         }

@@ -8,12 +8,12 @@ struct SocketUnits {
     /// The unit directories, in increasing order of precedence.
     private static let standardDirectories = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]
     /// The default addresses of the packaged socket units, used if they are not installed.
-    private static let packaged: [String: [Endpoint]] = [
+    private static let packagedSockets: [String: [Endpoint]] = [
         "http": [.ip("::", port: 80)],
         "https": [.ip("::", port: 443)],
         "health": [.ip("::", port: 9_902)],
     ]
-    private static let sizeMax = 65_536
+    private static let maxSize = 65_536
 
     private let directories: [String]
 
@@ -32,27 +32,29 @@ struct SocketUnits {
 
     /// The host description for `apus import`, or nil unless the package runs under systemd.
     var packagedHost: PackagedHost? {
-        guard access("/run/systemd/system", F_OK) == 0, self.has("apus@.service") else { return nil }
+        guard access("/run/systemd/system", F_OK) == 0, self.hasUnit("apus@.service") else { return nil }
         return PackagedHost(files: [ConfigurationFile.defaultPath, "/usr/share/apus/apus.yaml"], sockets: self.sockets)
     }
 
-    private func has(_ unit: String) -> Bool {
+    private func hasUnit(_ unit: String) -> Bool {
         self.directories.contains { !HostEnvironment().paths(matching: "\($0)/\(unit)").isEmpty }
     }
 
     /// The addresses of stream sockets, by file descriptor name.
     var sockets: [String: [Endpoint]] {
-        Self.packaged.merging(self.addresses(of: "ListenStream")) { $1 }
+        Self.packagedSockets.merging(self.addresses(of: "ListenStream")) { $1 }
             .filter { $0.key != "https" || !self.isDisabled("apus-https.socket") }
     }
 
     /// The names of datagram sockets; nil on a host without the package's units.
-    var datagramNames: Set<String>? { self.has("apus@.service") ? Set(self.addresses(of: "ListenDatagram").keys) : nil }
+    var datagramNames: Set<String>? {
+        self.hasUnit("apus@.service") ? Set(self.addresses(of: "ListenDatagram").keys) : nil
+    }
 
     /// Whether an optional packaged unit is installed but not enabled, and so holds no port.
     private func isDisabled(_ unit: String) -> Bool {
-        ["apus-https.socket", "apus-http3.socket"].contains(unit) && self.has(unit)
-            && !self.has("sockets.target.wants/\(unit)")
+        ["apus-https.socket", "apus-http3.socket"].contains(unit) && self.hasUnit(unit)
+            && !self.hasUnit("sockets.target.wants/\(unit)")
     }
 
     /// Returns the addresses of a directive such as `ListenStream`, by socket name.
@@ -81,7 +83,7 @@ struct SocketUnits {
     }
 
     private static func lines(of path: String) -> [Substring] {
-        guard let bytes = try? HostEnvironment().bytes(of: path), bytes.count <= self.sizeMax else { return [] }
+        guard let bytes = try? HostEnvironment().bytes(of: path), bytes.count <= self.maxSize else { return [] }
         return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
     }
 

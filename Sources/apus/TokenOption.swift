@@ -6,14 +6,14 @@ import Glibc
 /// The `--token-file` option and its defaults.
 struct TokenOption: ParsableArguments {
     /// The environment variable used if the option is absent.
-    static let variable = "APUS_TOKEN_FILE"
+    static let environmentVariable = "APUS_TOKEN_FILE"
     /// The default token file for local nodes.
     static let defaultPath = "/etc/apus/admin.token"
 
     @Option(
         name: .customLong("token-file"),
         help: """
-            The file containing the admin API token. Default: $\(Self.variable), else \(Self.defaultPath) for a \
+            The file containing the admin API token. Default: $\(Self.environmentVariable), else \(Self.defaultPath) for a \
             local node, if readable.
             """,
         completion: .file()
@@ -26,7 +26,7 @@ struct TokenOption: ParsableArguments {
     ///
     /// - Throws: If an explicitly specified file is invalid.
     func token(for endpoint: Endpoint) throws(TokenFile.LoadError) -> String? {
-        let variable = getenv(Self.variable).map { String(cString: $0) } ?? ""
+        let variable = getenv(Self.environmentVariable).map { String(cString: $0) } ?? ""
         if let named = self.path ?? (variable.isEmpty ? nil : variable) { return try TokenFile.read(at: named).first }
         guard endpoint.isLocalOnly, access(Self.defaultPath, R_OK) == 0 else { return nil }
         return try? TokenFile.read(at: Self.defaultPath).first

@@ -49,11 +49,13 @@ struct CORSRulesTests {
         )
         let (put, names) = (Array("PUT".utf8), Array("x-a,x-b".utf8))
         #expect(
-            self.text(rules.preflight(from: Array("https://a.example".utf8), for: put, with: names)) == [
+            self.text(rules.preflightHeaders(from: Array("https://a.example".utf8), for: put, with: names)) == [
                 "Access-Control-Allow-Origin: https://a.example", "Access-Control-Allow-Methods: GET, PUT",
                 "Access-Control-Allow-Headers: x-a,x-b", "Access-Control-Max-Age: 600", vary,
             ]
         )
-        #expect(self.text(rules.preflight(from: Array("https://b.example".utf8), for: put, with: names)) == [vary])
+        #expect(
+            self.text(rules.preflightHeaders(from: Array("https://b.example".utf8), for: put, with: names)) == [vary]
+        )
     }
 }

@@ -43,7 +43,7 @@ struct ReleasedKeyTests {
             .replacing("$backends", with: "[{name: one, address: \"a:1\"}, {name: two, address: \"b:1\"}]")
         let pools = try Configuration.load(yaml: yaml, file: "") { _ in nil }.pools
         let pool = try #require(pools.first { $0.name == "cart" })
-        let table = StickyTable(try #require(pool.sticky), pool: "cart", backends: pool.backends, ring: ring)
+        let table = StickyTable(try #require(pool.sticky), pool: "cart", backendIndexByTag: pool.backends, ring: ring)
         for line in try release.lines(of: "kept/cookies.txt") where line.hasPrefix("cart ") {
             let words = line.split(separator: " ")
             let issued = try #require(UInt32(words[2]))

@@ -35,7 +35,7 @@ extension Sample {
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loops: .init(publish: publish, wakeQueuedRequests: {})
+            loopCallbacks: .init(publish: publish, wakeQueuedRequests: {})
         )
     }
 }

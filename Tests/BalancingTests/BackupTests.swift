@@ -9,11 +9,11 @@ struct BackupTests {
     private func table(_ algorithm: BalancingAlgorithm, backups: [Int], down: Set<Int> = []) -> PickTable {
         let backends = backups.enumerated().map { index, number in
             var backend = backend("backend-\(index)", isUsable: !down.contains(index), maxConnections: 1_000)
-            backend.backup = number
+            backend.backupTier = number
             return backend
         }
         let tiers = BackupTiers(backends)
-        return PickTable(algorithm: algorithm, backends: tiers.inUse, spares: tiers.spares)
+        return PickTable(algorithm: algorithm, backends: tiers.activeBackends, spares: tiers.standbyBackends)
     }
 
     /// The backends picked across many keys, excluding those already tried.

@@ -130,7 +130,7 @@ import Testing
         for slot in 0..<table.count {
             // The middle of the slot.
             let hash = UInt64(table.count).dividingFullWidth((UInt64(slot), .max / 2)).quotient
-            counts[table.rank(of: hash)] += 1
+            counts[table.backendPosition(of: hash)] += 1
         }
         #expect(counts.allSatisfy { $0 == 655 || $0 == 656 })
     }

@@ -30,7 +30,7 @@ import Testing
         for member in ["node-1", "node-2"] { node.receive(report, from: member, at: 0) }
         node.refresh(at: 50)
         let plain = PickTable(algorithm: .leastConnections, backends: node.backends)
-        let best = PickTable(algorithm: .random, backends: node.backends, board: node.coordinator.board)
+        let best = PickTable(algorithm: .random, backends: node.backends, loadTargets: node.coordinator.loadTargets)
         func time(_ table: PickTable) -> Int {
             let time = nanoseconds {
                 if case .backend(let index) = table.acquire(key: 0, random: &random) { table.release(index) }

@@ -24,11 +24,11 @@ import Testing
     @Test func large_pools_keep_their_schedules_short() {
         let pool = TestPool(.roundRobin, weights: (0..<1000).map { 255 - $0 % 2 })
         pool.update { $0[0].share = 0.1 }
-        #expect((pool.table.near.schedule?.turns.count ?? 0) <= 256_000)
+        #expect((pool.table.localZoneTier.schedule?.turns.count ?? 0) <= 256_000)
         let light = TestPool(.roundRobin, weights: Array(repeating: 1, count: 1000))
         light.update { $0[0].share = 0.1 }
-        #expect((light.table.near.schedule?.turns.count ?? 0) <= 1 << 16)
-        let counts = light.counts(picks: light.table.near.schedule?.turns.count ?? 0)
+        #expect((light.table.localZoneTier.schedule?.turns.count ?? 0) <= 1 << 16)
+        let counts = light.counts(picks: light.table.localZoneTier.schedule?.turns.count ?? 0)
         #expect(counts[0] * 10 <= counts[1] * 2 && counts[0] > 0)
     }
 
@@ -101,22 +101,22 @@ import Testing
     }
 }
 
-@Suite struct SuccessFactorTests {
+@Suite struct SuccessRateWeightFactorTests {
     @Test func few_samples_barely_change_the_factor() {
-        var factor = SuccessFactor()
+        var factor = SuccessRateWeightFactor()
         #expect(factor.factor == 1)
         factor.tick(successes: 0, failures: 1)
         #expect(factor.factor >= 0.9)
     }
 
     @Test func a_rare_failure_costs_nothing() {
-        var factor = SuccessFactor()
+        var factor = SuccessRateWeightFactor()
         for _ in 0..<100 { factor.tick(successes: 100, failures: 1) }
         #expect(factor.factor == 1)
     }
 
     @Test(arguments: [0.1, 0.3, 0.5]) func factor_is_the_squared_success_rate(part: Double) {
-        var factor = SuccessFactor()
+        var factor = SuccessRateWeightFactor()
         for _ in 0..<40 {
             factor.tick(successes: Int(1000 * (1 - part)), failures: Int(1000 * part))
         }
@@ -124,9 +124,9 @@ import Testing
     }
 
     @Test func failing_backend_keeps_the_minimum_and_recovers() {
-        var factor = SuccessFactor()
+        var factor = SuccessRateWeightFactor()
         for _ in 0..<40 { factor.tick(successes: 0, failures: 100) }
-        #expect(factor.factor == SuccessFactor.minimum)
+        #expect(factor.factor == SuccessRateWeightFactor.minimum)
         // With 5 % of the traffic and no failures, the backend recovers within ten seconds.
         for _ in 0..<40 { factor.tick(successes: 5, failures: 0) }
         #expect(factor.factor >= 0.6)
@@ -135,7 +135,7 @@ import Testing
     }
 
     @Test func only_significant_changes_are_reported() {
-        var factor = SuccessFactor()
+        var factor = SuccessRateWeightFactor()
         let changes = [
             factor.tick(successes: 1000, failures: 1),
             factor.tick(successes: 1000, failures: 500),
@@ -149,11 +149,11 @@ import Testing
     @Test func completed_exchanges_are_totalled() {
         let load = BackendLoad()
         for _ in 0..<3 { load.increment() }
-        load.end(nanoseconds: 2_000_000)
-        load.end(nanoseconds: 3_000_000, isFailure: true)
+        load.recordCompletion(nanoseconds: 2_000_000)
+        load.recordCompletion(nanoseconds: 3_000_000, isFailure: true)
         #expect(load.inFlight == 1)
-        #expect(load.totals == BackendLoad.Totals(ended: 2, nanoseconds: 5_000_000, failed: 1))
+        #expect(load.totals == BackendLoad.Totals(completedCount: 2, nanoseconds: 5_000_000, failureCount: 1))
         load.decrement()
-        #expect(load.totals.ended == 2)
+        #expect(load.totals.completedCount == 2)
     }
 }

@@ -152,7 +152,7 @@ struct BackendListEntryTests {
         others[1].names.withLockedValue { $0[hosts] = PeerLookupResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]) }
         try await withNodes([asking] + others) {
             try await asking.observed.until { told in
-                told.view?.live.count == 3 && told.view?.commonProtocol == GossipProtocol.current
+                told.view?.liveMembers.count == 3 && told.view?.commonProtocol == GossipProtocol.current
             }
             async let found = asking.service.resolveThroughPeers(hosts)
             async let places = asking.service.resolveThroughPeers(services)

@@ -12,7 +12,7 @@ struct JoiningTests {
         let one = try TestNode("one")
         try await one.start()
         try await withNodes([one]) {
-            try await one.observed.until { $0.joins == 1 && $0.view?.live.count == 1 }
+            try await one.observed.until { $0.joins == 1 && $0.view?.liveMembers.count == 1 }
             let report = await one.service.report()
             #expect(report.members.map(\.identity.name) == ["one"])
             #expect(report.isJoined && report.isInsecure && report.members[0].isLocal)
@@ -50,7 +50,7 @@ struct JoiningTests {
             }
             let member = await one.service.report().members.first { $0.identity.name == "two" }
             #expect(member?.inFlight == 5 && member?.connections == 9 && member?.accepted == 11)
-            #expect(member?.lastHeardAge.map { $0 < .seconds(5) } ?? false)
+            #expect(member?.timeSinceLastSeen.map { $0 < .seconds(5) } ?? false)
             #expect(member?.metadata.zone == "here")
         }
     }

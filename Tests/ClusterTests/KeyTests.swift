@@ -69,7 +69,7 @@ struct KeyTests {
         let keys = try ["one.key", "two.key", "three.key"].map { try directory.writeKeys(1, name: $0) }
         // Avoid false failures, even on a busy machine.
         var patient = TestNode.gossip
-        patient.suspicion = .seconds(30) ... .seconds(30)
+        patient.suspicionTimeout = .seconds(30) ... .seconds(30)
         let one = try TestNode("one", security: keys[0], gossip: patient)
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed], security: keys[1], gossip: patient)
@@ -95,7 +95,7 @@ struct KeyTests {
                     #expect(await node.service.setOverride(subject, value: weight))
                     let wanted = weight
                     for other in nodes { try await other.untilOverridden(subject, wanted) }
-                    #expect(await node.service.report().keyID == keys.sealing.id.description)
+                    #expect(await node.service.report().keyID == keys.sealingKey.id.description)
                 }
             }
             for node in nodes {

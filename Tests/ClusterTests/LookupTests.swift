@@ -13,9 +13,9 @@ struct LookupTests {
         seeds: [ClusterSettings.Seed],
         asking names: Watched<[String: PeerAddress]>
     ) throws -> TestNode {
-        var lookup = SeedLookup.Intervals()
+        var lookup = SeedLookup.Options()
         lookup.interval = .milliseconds(100)
-        lookup.eagerInterval = .milliseconds(100)
+        lookup.retryInterval = .milliseconds(100)
         lookup.resolve = { seeds in
             SeedTable.LookupResult(
                 addresses: seeds.map { seed in

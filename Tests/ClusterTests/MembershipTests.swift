@@ -80,7 +80,7 @@ struct MembershipTests {
         try await after.start()
         try await withNodes([one, after]) {
             try await one.observed.until { told in
-                told.view?.live.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_000) } ?? false
+                told.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_000) } ?? false
             }
             #expect(one.observed.value.gone == [identity])
             try await after.untilOthers("one")
@@ -163,7 +163,7 @@ struct MembershipTests {
         try await withNodes([one, after]) {
             try await after.log.until("rejoining with a new epoch")
             try await one.observed.until { told in
-                told.view?.live.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
+                told.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
             }
             try await after.untilOthers("one")
             #expect(after.observed.value.names.isEmpty)
@@ -187,7 +187,7 @@ struct MembershipTests {
         try await after.start()
         try await withNodes([one, after]) {
             try await one.observed.until { told in
-                told.view?.live.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
+                told.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
             }
             try await after.untilOthers("one")
         }

@@ -9,7 +9,7 @@ struct OperatorTests {
     @Test("only a dead member can be forgotten, and all nodes remove it")
     func forget() async throws {
         let one = try TestNode("one")
-        #expect(await one.service.forget("two") == .unavailable)
+        #expect(await one.service.forgetMember("two") == .unavailable)
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed])
         try await two.start()
@@ -18,16 +18,16 @@ struct OperatorTests {
         try await withNodes([one, two]) {
             try await one.untilOthers("three", "two")
             try await two.untilOthers("one", "three")
-            #expect(await one.service.forget("three") == .live(.alive))
-            #expect(await one.service.forget("one") == .localNode)
-            #expect(await one.service.forget("four") == .unknown)
+            #expect(await one.service.forgetMember("three") == .live(.alive))
+            #expect(await one.service.forgetMember("one") == .localNode)
+            #expect(await one.service.forgetMember("four") == .unknownMember)
             try await three.kill()
             for node in [one, two] { try await node.observed.until { $0.state(of: "three") == .dead } }
-            let gone = await one.service.report().members.first { $0.identity.name == "three" }?.goneAge
+            let gone = await one.service.report().members.first { $0.identity.name == "three" }?.timeSinceGone
             #expect(gone.map { $0 < .seconds(60) } == true)
-            #expect(await two.service.forget("three") == .done)
+            #expect(await two.service.forgetMember("three") == .removed)
             for node in [one, two] { try await node.observed.until { $0.state(of: "three") == nil } }
-            #expect(await two.service.forget("three") == .unknown)
+            #expect(await two.service.forgetMember("three") == .unknownMember)
         }
     }
 
@@ -46,7 +46,7 @@ struct OperatorTests {
         try await three.start()
         try await withNodes([one, two]) {
             try await one.observed.until {
-                $0.view?.live.count == 3 && $0.view?.commonProtocol == GossipProtocol.current
+                $0.view?.liveMembers.count == 3 && $0.view?.commonProtocol == GossipProtocol.current
             }
             let long = [UInt8](repeating: 65, count: 1_000_000)
             #expect(
@@ -77,13 +77,13 @@ struct OperatorTests {
         try await two.start()
         try await withNodes([one, two]) {
             try await one.observed.until {
-                $0.view?.live.count == 2 && $0.view?.commonProtocol == GossipProtocol.current
+                $0.view?.liveMembers.count == 2 && $0.view?.commonProtocol == GossipProtocol.current
             }
             async let first = one.service.surveyConnectivity()
             async let second = one.service.surveyConnectivity()
             for findings in await [first, second] {
                 #expect(findings?.members.map(\.name) == ["one", "two"])
-                #expect(findings?.passing == 2 && findings?.failures == [])
+                #expect(findings?.workingPathCount == 2 && findings?.failedPaths == [])
             }
         }
     }

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Seed diagnostics", .timeLimit(.minutes(3)))
 struct SeedDiagnosticsTests {
-    private static let lookup = SeedLookup.Intervals(eagerInterval: .milliseconds(200), gracePeriod: .milliseconds(500))
+    private static let lookup = SeedLookup.Options(retryInterval: .milliseconds(200), gracePeriod: .milliseconds(500))
 
     /// Waits until exactly these seed problems are reported and logged.
     private func wait(for problems: [(ClusterSettings.Seed, String)], at node: TestNode) async throws {

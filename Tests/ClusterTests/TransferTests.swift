@@ -25,9 +25,9 @@ struct TransferTests {
     /// A valid request of about this size from an unknown node to an insecure cluster.
     private func request(_ name: String, size: Int) throws -> [UInt8] {
         let own = MemberIdentity(name: name, epoch: 5)
-        let max = GossipSettings().transferMax
-        var sealer = PacketSealer(local: own, cluster: "test", security: .insecure, transferMax: max)
-        let sealed = sealer.request([UInt8](repeating: 0, count: size))
+        let max = GossipSettings().maxTransfer
+        var sealer = PacketSealer(localIdentity: own, cluster: "test", security: .insecure, maxTransfer: max)
+        let sealed = sealer.sealRequest([UInt8](repeating: 0, count: size))
         let frame = try #require(sealed).frame
         return Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
     }
@@ -105,7 +105,7 @@ struct TransferTests {
     @Test("incomplete requests share a memory limit, and the largest is evicted")
     func sharedMemory() async throws {
         var settings = TestNode.gossip
-        settings.transferMax = 1 << 20
+        settings.maxTransfer = 1 << 20
         let node = try TestNode("one", gossip: settings)
         let place = try await node.start()
         try await withNodes([node]) {
@@ -135,18 +135,18 @@ struct TransferTests {
         let loop = MultiThreadedEventLoopGroup.singleton.next()
         let address = try SocketAddress(ipAddress: silent.seed.host, port: silent.seed.port)
         let begun = try await loop.submit {
-            let client = GossipTCPClient(frameMax: 1_000, timeout: .seconds(30), eventLoop: loop)
-            let begun = (0..<GossipTCPClient.exchangesMax + 3).map { _ in
-                client.begin(to: address, request: [1], precheck: { _ in nil }, completion: { _ in })
+            let client = GossipTCPClient(maxFrame: 1_000, timeout: .seconds(30), eventLoop: loop)
+            let begun = (0..<GossipTCPClient.maxExchanges + 3).map { _ in
+                client.startExchange(to: address, request: [1], precheck: { _ in nil }, completion: { _ in })
             }
             return (begun, NIOLoopBound(client, eventLoop: loop))
         }.get()
-        #expect(begun.0.filter { $0 }.count == GossipTCPClient.exchangesMax)
+        #expect(begun.0.filter { $0 }.count == GossipTCPClient.maxExchanges)
         #expect(begun.0.suffix(3) == [false, false, false])
-        try await silent.record.until { $0.opened == GossipTCPClient.exchangesMax }
+        try await silent.record.until { $0.opened == GossipTCPClient.maxExchanges }
         // All exchanges are cancelled on shutdown.
         try await loop.submit { begun.1.value.cancelAll() }.get()
-        try await silent.record.until { $0.closed == GossipTCPClient.exchangesMax }
+        try await silent.record.until { $0.closed == GossipTCPClient.maxExchanges }
         await silent.close()
     }
 }

@@ -28,7 +28,7 @@ import Testing
     func releasedKeysStayOpen(name: String) throws {
         let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
         let report = ValidationReport(file: name)
-        report.begin(SharedFragment(name: name, localPaths: [:], includeMatches: [:], directory: "/etc"))
+        report.beginSharedFragment(SharedFragment(name: name, localPaths: [:], includeMatches: [:], directory: "/etc"))
         let tree = try #require(YAMLReader.tree(of: yaml, report: report, source: report.addSource(named: name)))
         _ = Configuration.read(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         let rejected = report.errors.filter { $0.message.hasPrefix("allowed only") }.map(\.path)

@@ -59,7 +59,7 @@ struct BackendListEntryTests {
         ]
     )
     func lines(text: String, isPlain: Bool) {
-        #expect((BackendListEntry.lines(of: Array(text.utf8)) != nil) == isPlain)
+        #expect((BackendListEntry.parseAddressLines(of: Array(text.utf8)) != nil) == isPlain)
         // The comment forces the YAML parser.
         #expect(read(text).map(Self.withoutLine) == read("# ours\n" + text).map(Self.withoutLine))
     }

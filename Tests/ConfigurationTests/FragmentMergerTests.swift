@@ -274,7 +274,7 @@ import Testing
             try fragment("a", created: 1, routes: "{match: {host: a.test}, pool: app}"),
             ConfigurationFragment(
                 origin: "service a",
-                created: 2,
+                creationTime: 2,
                 tree: try fragment("a", routes: "{match: {host: b.test}, pool: app}").tree
             ),
             to: try file()

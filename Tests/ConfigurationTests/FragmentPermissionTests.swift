@@ -77,7 +77,7 @@ import Testing
         )
         var merger = FragmentMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let part = ConfigurationFragment(origin: "container a", created: 0, tree: tree)
+        let part = ConfigurationFragment(origin: "container a", creationTime: 0, tree: tree)
         let (whole, diagnostics) = merger.merge(FragmentTable([part]), to: file) { _ in nil }
         #expect(whole.listeners[0].allRoutes.map(\.target) == [.respond(Route.DirectResponse(body: text))])
         #expect(diagnostics.map(\.isWarning) == [true])

@@ -33,13 +33,13 @@ struct InstancePortCheckerTests {
     func fixedPorts() {
         let own = self.yaml("address: 0.0.0.0:8080", "health: {address: 0.0.0.0:9000}")
         #expect(self.problems(own, HostInfo()) == [])
-        let found = self.problems(own, HostInfo(instances: 2))
+        let found = self.problems(own, HostInfo(instanceCount: 2))
         #expect(found.count == 2)
         #expect(found.first?.hasPrefix("apus.yaml:1:") == true)
         #expect(found.first?.contains("listeners.web.address: instances 1 to 2 would all listen on 0.0.0.0:80") == true)
         #expect(found.last?.contains("health.address: instances 1 to 2 would all listen on 0.0.0.0:9000") == true)
         let held = self.yaml("socket: http, address: 0.0.0.0:8080", "health: {socket: health}")
-        #expect(self.problems(held, HostInfo(instances: 2)) == [])
+        #expect(self.problems(held, HostInfo(instanceCount: 2)) == [])
     }
 
     @Test("a systemd address is shared, but an unknown socket name is not")
@@ -49,7 +49,7 @@ struct InstancePortCheckerTests {
             "two": [.ip("::", port: 82), .ip("::", port: 83)],
         ]
         func count(_ listener: String, isFound: Bool = false) -> Int {
-            let host = HostInfo(instances: 2, isDetected: isFound, sockets: sockets)
+            let host = HostInfo(instanceCount: 2, isInstanceCountDetected: isFound, sockets: sockets)
             return self.problems(self.yaml(listener, "admin: off"), host).count
         }
         for address in ["0.0.0.0:80", "\"[::]:80\"", "127.0.0.1:81"] { #expect(count("address: \(address)") == 0) }
@@ -96,7 +96,7 @@ struct InstancePortCheckerTests {
     )
     func perInstancePorts(more: String, instances: Int, problem: String?) {
         let yaml = self.yaml("socket: http", "health: {socket: health}\n\(more)")
-        let host = HostInfo(instances: instances, sockets: ["health": [.ip("::", port: 9_902)]])
+        let host = HostInfo(instanceCount: instances, sockets: ["health": [.ip("::", port: 9_902)]])
         let found = self.problems(yaml, host)
         #expect(found.count == (problem == nil ? 0 : 1))
         if let problem { #expect(found.first?.contains(problem) == true) }
@@ -104,7 +104,7 @@ struct InstancePortCheckerTests {
 
     @Test("a conflict is only a warning if the instance count was detected")
     func warning() {
-        let host = HostInfo(instances: 2, isDetected: true)
+        let host = HostInfo(instanceCount: 2, isInstanceCountDetected: true)
         let found = self.problems(self.yaml("address: 0.0.0.0:8080", ""), host)
         #expect(found.count == 1)
         #expect(found.first?.contains("warning: listeners.web.address") == true)
@@ -113,14 +113,14 @@ struct InstancePortCheckerTests {
     @Test("UDP listeners are shared without systemd")
     func datagrams() {
         let yaml = self.yaml("address: 0.0.0.0:53, protocol: udp", "")
-        #expect(self.problems(yaml, HostInfo(instances: 2)) == [])
+        #expect(self.problems(yaml, HostInfo(instanceCount: 2)) == [])
     }
 
     @Test("addresses in use are reported with their keys, for each instance")
     func takenPorts() {
         let yaml = self.yaml("socket: http", "admin: {address: 127.0.0.1:9901}\ncluster: {insecure: true}")
         func problems(_ taken: [Int], _ use: HostInfo.AddressUse, isWarning: Bool = false) -> [String] {
-            let host = HostInfo(instances: 2, sockets: ["http": [.ip("::", port: 80)]]) { address, wanted in
+            let host = HostInfo(instanceCount: 2, sockets: ["http": [.ip("::", port: 80)]]) { address, wanted in
                 guard case .ip(_, let port) = address, taken.contains(port), wanted == use else { return nil }
                 return FileProblem("taken by nginx", isWarning: isWarning)
             }

@@ -74,6 +74,8 @@ struct OIDCSettingsTests {
             "- {match: {host: a.example, path: /a}, openid: {\(Self.client)}, pool: api}",
             "- {match: {\(match)}, openid: {issuer: \"https://other.example\", client_id: site\(keys)}, pool: api}"
         )
-        #expect(failures(of: yaml).map { $0.hasSuffix("set a different 'path' for each") } == (isRejected ? [true] : []))
+        #expect(
+            failures(of: yaml).map { $0.hasSuffix("set a different 'path' for each") } == (isRejected ? [true] : [])
+        )
     }
 }

@@ -116,8 +116,8 @@ import Testing
             taken += 1
             try #require(try Endpoint(endpoint.text, for: use) == endpoint, "\(text.debugDescription)")
             switch endpoint {
-            case .ip(_, let port): try #require((use.isBound ? 0...65_535 : 1...65_535).contains(port))
-            case .host(_, let port): try #require(use.allowsNames && (1...65_535).contains(port))
+            case .ip(_, let port): try #require((use.isBindAddress ? 0...65_535 : 1...65_535).contains(port))
+            case .host(_, let port): try #require(use.allowsHostNames && (1...65_535).contains(port))
             case .unix: try #require(use.allowsUnix)
             }
         }

@@ -23,7 +23,7 @@ import Testing
         let part = SharedFragment(
             name: "site.yaml",
             localPaths: places,
-            includeMatches: bundle.matches,
+            includeMatches: bundle.pathsByIncludePattern,
             directory: "/etc/apus/shared"
         )
         return try Configuration.load(

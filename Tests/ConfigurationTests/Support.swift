@@ -98,6 +98,6 @@ extension ConfigurationFragment {
     /// Creates a fragment from YAML.
     init(_ origin: String, created: Int = 0, yaml: String) throws {
         let tree = try #require(YAMLReader.tree(of: yaml, report: ValidationReport(file: "")))
-        self.init(origin: origin, created: created, tree: tree)
+        self.init(origin: origin, creationTime: created, tree: tree)
     }
 }

@@ -25,7 +25,7 @@ struct AdminAccessPolicyTests {
     }
 
     private static let token = "0123456789abcdef"
-    private static let report = ConnectivityReport(members: [], passing: 0, failedPaths: [])
+    private static let report = ConnectivityReport(members: [], passingPathCount: 0, failedPaths: [])
 
     /// Sends a request with the given header lines, including `Host`, and expects a status.
     private func expect(

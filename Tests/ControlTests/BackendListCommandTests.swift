@@ -81,11 +81,13 @@ struct BackendListCommandTests {
         var removed = Self.addition
         (removed.change, removed.weight, removed.expiresSeconds) = (.removed, nil, nil)
         let additions = [Self.addition, removed]
-        sources.additions = { additions }
+        sources.backendListOverrides = { additions }
         let response = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, sources)) { endpoint in
             try await ServerHarness.blocking {
                 let client = AdminClient(of: endpoint)
-                return (try client.additions(), String(decoding: try client.get("/v1/additions"), as: UTF8.self))
+                return (
+                    try client.backendListOverrides(), String(decoding: try client.get("/v1/additions"), as: UTF8.self)
+                )
             }
         }
         #expect(response.0 == additions)
@@ -96,7 +98,7 @@ struct BackendListCommandTests {
                 + #""expires_seconds":null,"origin":"lb-1","pool":"web","weight":null}]}"# + "\n"
         )
         #expect(
-            ReportFormatter.additions(additions) == [
+            ReportFormatter.backendListOverrides(additions) == [
                 "POOL  ADDRESS         CHANGE   WEIGHT  ENDS IN  CREATED ON",
                 "web   10.0.1.10:8000  added         2  1m 30s   lb-1",
                 "web   10.0.1.10:8000  removed       -  -        lb-1",
@@ -120,7 +122,7 @@ struct BackendListCommandTests {
     )
     func bad(body: String, message: String) {
         #expect(throws: CommandBody.ParseError(message: message)) {
-            try BackendListCommandBody.addition(Array(body.utf8), to: "web")
+            try BackendListCommandBody.parseAddition(Array(body.utf8), to: "web")
         }
     }
 

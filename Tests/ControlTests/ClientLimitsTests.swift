@@ -36,7 +36,11 @@ struct ClientLimitsTests {
     /// Creates an embedded channel whose clock the test controls.
     private func connect(_ first: any ChannelHandler...) throws -> EmbeddedChannel {
         let channel = EmbeddedChannel(handlers: first)
-        let limits = ControlConnectionHandler.Limits(idle: .seconds(20), exchange: .seconds(5), bodySize: 10)
+        let limits = ControlConnectionHandler.Limits(
+            idleTimeout: .seconds(20),
+            transferTimeout: .seconds(5),
+            maxBodySize: 10
+        )
         try ControlConnectionHandler(limits: limits) { _, eventLoop in
             eventLoop.makeSucceededFuture(.text("yes", type: "text/plain"))
         }.serve(channel)
@@ -48,7 +52,7 @@ struct ClientLimitsTests {
     func neverReads() async throws {
         // Exceeds both socket buffers. Filling them with small responses takes minutes on a busy machine.
         let text = String(repeating: "a", count: 32 << 20)
-        let long = RouteTable.Entry(method: .GET, path: .exactly("/long"), use: .report) { _ in
+        let long = RouteTable.Entry(method: .GET, path: .exactly("/long"), accessLevel: .report) { _ in
             .text(text, type: "text/plain")
         }
         let request = "GET /long HTTP/1.1\r\nHost: a\r\n\r\n"
@@ -120,7 +124,7 @@ struct ClientLimitsTests {
             name: "test",
             endpoint: ServerHarness.loopback,
             routes: routes,
-            connectionsMax: 1,
+            maxConnections: 1,
             group: MultiThreadedEventLoopGroup.singleton,
             logger: Logger(label: "test")
         )
@@ -163,13 +167,13 @@ struct ClientLimitsTests {
         let (begun, begin) = AsyncStream.makeStream(of: Void.self)
         let (released, release) = AsyncStream.makeStream(of: Void.self)
         let isDone = Atomic(false)
-        let slow = RouteTable.Entry(method: .GET, path: .exactly("/slow"), use: .report) { _ in
+        let slow = RouteTable.Entry(method: .GET, path: .exactly("/slow"), accessLevel: .report) { _ in
             begin.yield()
             for await _ in released { break }
             isDone.store(true, ordering: .releasing)
             return .text("slow", type: "text/plain")
         }
-        let quick = RouteTable.Entry(method: .GET, path: .exactly("/quick"), use: .report) { _ in
+        let quick = RouteTable.Entry(method: .GET, path: .exactly("/quick"), accessLevel: .report) { _ in
             .text(isDone.load(ordering: .acquiring) ? "after" : "before", type: "text/plain")
         }
         try await ServerHarness.with(singleConnectionServer([slow, quick])) { endpoint in

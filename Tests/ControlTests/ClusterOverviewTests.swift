@@ -21,7 +21,7 @@ struct ClusterOverviewTests {
         sources.overview = { question in
             guard question.member != "nobody" else { return nil }
             var overview = ClusterOverview()
-            (overview.node, overview.members, overview.unresponsive) = ("lb-1", Fixtures.members, ["lb-2-1"])
+            (overview.node, overview.members, overview.unresponsiveMembers) = ("lb-1", Fixtures.members, ["lb-2-1"])
             overview.report = Self.report
             overview.report.pools[0].omitsBackends = question.pools?.contains("api") == false
             return overview
@@ -88,7 +88,7 @@ struct ClusterOverviewTests {
     func client() async throws {
         let overview = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, Self.sources)) {
             endpoint in
-            try await ServerHarness.blocking { try AdminClient(endpoint: endpoint).cluster() }
+            try await ServerHarness.blocking { try AdminClient(endpoint: endpoint).clusterOverview() }
         }
         #expect(overview.report.pools.first?.backends.first?.state == .down)
         #expect(

@@ -18,12 +18,12 @@ struct CommandBodyTests {
     )
     func valid(body: String, change: BackendCommand.Change, expires: Duration?) throws {
         let command = BackendCommand(pool: "a", backend: "b", change: change, expires: expires)
-        #expect(try CommandBody.command(Array(body.utf8), about: Self.path) == command)
+        #expect(try CommandBody.parseBackendCommand(Array(body.utf8), about: Self.path) == command)
     }
 
     @Test("keep makes an override outlast service discovery")
     func kept() throws {
-        let read = try CommandBody.command(Array(#"{"drain": true, "keep": true}"#.utf8), about: Self.path)
+        let read = try CommandBody.parseBackendCommand(Array(#"{"drain": true, "keep": true}"#.utf8), about: Self.path)
         #expect(read == BackendCommand(pool: "a", backend: "b", change: .drain(true), survivesRemoval: true))
     }
 
@@ -66,25 +66,29 @@ struct CommandBodyTests {
     )
     func invalid(body: String, message: String) {
         #expect(throws: CommandBody.ParseError(message: message)) {
-            try CommandBody.command(Array(body.utf8), about: Self.path)
+            try CommandBody.parseBackendCommand(Array(body.utf8), about: Self.path)
         }
     }
 
     @Test("a deeply nested body is rejected")
     func deep() {
         let body = #"{"weight":"# + String(repeating: #"{"a":"#, count: 10_000)
-        #expect(throws: CommandBody.ParseError.self) { try CommandBody.command(Array(body.utf8), about: Self.path) }
+        #expect(throws: CommandBody.ParseError.self) {
+            try CommandBody.parseBackendCommand(Array(body.utf8), about: Self.path)
+        }
         let closed = String(repeating: "[", count: 30_000) + String(repeating: "]", count: 30_000)
-        #expect(throws: CommandBody.ParseError.self) { try CommandBody.command(Array(closed.utf8), about: Self.path) }
+        #expect(throws: CommandBody.ParseError.self) {
+            try CommandBody.parseBackendCommand(Array(closed.utf8), about: Self.path)
+        }
     }
 
     @Test("the node drain body is parsed")
     func node() throws {
-        #expect(try CommandBody.drain(Array(#"{"drain": true}"#.utf8)))
-        #expect(try !CommandBody.drain(Array(#"{"drain": false}"#.utf8)))
+        #expect(try CommandBody.parseNodeDrain(Array(#"{"drain": true}"#.utf8)))
+        #expect(try !CommandBody.parseNodeDrain(Array(#"{"drain": false}"#.utf8)))
         let expected = CommandBody.ParseError(message: #"must be an object such as {"drain": true}"#)
-        #expect(throws: expected) { try CommandBody.drain(Array("{}".utf8)) }
-        #expect(throws: CommandBody.ParseError.self) { try CommandBody.drain(Array(#"{"weight": 1}"#.utf8)) }
+        #expect(throws: expected) { try CommandBody.parseNodeDrain(Array("{}".utf8)) }
+        #expect(throws: CommandBody.ParseError.self) { try CommandBody.parseNodeDrain(Array(#"{"weight": 1}"#.utf8)) }
     }
 
     @Test(
@@ -97,7 +101,9 @@ struct CommandBodyTests {
         ] as [BackendCommand]
     )
     func written(command: BackendCommand) throws {
-        #expect(try CommandBody.command(Array(CommandBody.bytes(command).utf8), about: Self.path) == command)
+        #expect(
+            try CommandBody.parseBackendCommand(Array(CommandBody.encode(command).utf8), about: Self.path) == command
+        )
     }
 
     @Test(

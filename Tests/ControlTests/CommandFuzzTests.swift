@@ -53,9 +53,10 @@ struct CommandFuzzTests {
             if maker.chance(70) { body = maker.mutated(body, changes: 2, pieces: Self.pieces) }
             do throws(CommandBody.ParseError) {
                 let path = BackendPath(pool: "a", backend: "b")
-                let command = try CommandBody.command(Array(body.utf8), about: path)
+                let command = try CommandBody.parseBackendCommand(Array(body.utf8), about: path)
                 taken += 1
-                var isGood = try CommandBody.command(Array(CommandBody.bytes(command).utf8), about: path) == command
+                var isGood =
+                    try CommandBody.parseBackendCommand(Array(CommandBody.encode(command).utf8), about: path) == command
                 if case .weight(let weight?) = command.change { isGood = isGood && (0...256).contains(weight) }
                 if command.change.isReset { isGood = isGood && command.expires == nil && !command.survivesRemoval }
                 guard isGood else { throw CommandBody.ParseError(message: "") }

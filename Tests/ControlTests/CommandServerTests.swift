@@ -98,7 +98,7 @@ struct CommandServerTests {
     func check() async throws {
         let report = ConnectivityReport(
             members: [.init(name: "lb-1", address: "10.0.0.5:7946", response: .outdated)],
-            passing: 2,
+            passingPathCount: 2,
             failedPaths: [.init(from: "lb-1", to: "lb-2", udp: nil, tcp: false)]
         )
         let response = try await with(Fixtures.sources(checkMembers: { report })) { try $0.checkMembers() }

@@ -12,7 +12,7 @@ struct ConnectivityFormattingTests {
         var members = names.enumerated().map { ConnectivityReport.Member(name: $1, address: "10.0.0.\($0 + 1):7946") }
         change(&members)
         let ways = names.count * (names.count - 1)
-        return ConnectivityReport(members: members, passing: ways - faults.count, failedPaths: faults)
+        return ConnectivityReport(members: members, passingPathCount: ways - faults.count, failedPaths: faults)
     }
 
     @Test("a healthy cluster prints one line")

@@ -19,7 +19,7 @@ enum Fixtures {
         readiness: ready,
         uptimeSeconds: 12.5,
         inFlight: 3,
-        members: 3,
+        memberCount: 3,
         cluster: ClusterStatus(name: "blue", keyID: "1f2e3d4c", insecure: false, joined: true, protocolNumber: 1),
         listeners: [.init(name: "web", address: "127.0.0.1:8080")]
     )
@@ -89,14 +89,14 @@ enum Fixtures {
             },
             members: { members },
             override: override,
-            nodeDrain: nodeDrain,
+            setNodeDrain: nodeDrain,
             forgetMember: forgetMember,
             checkMembers: checkMembers,
             reload: reload,
             metrics: { [.init(name: "apus_x", help: "X.", kind: .gauge, samples: [.init(.integer(1))])] },
             readiness: { readiness },
             hostReadiness: { HostReadinessReport(instance: "lb-1", local: readiness, siblings: siblings) },
-            live: { live }
+            isLive: { live }
         )
     }
 }

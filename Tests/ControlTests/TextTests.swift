@@ -130,7 +130,7 @@ struct TextTests {
     @Test("the cluster summary shows its encryption state")
     func cluster() {
         let cluster = ClusterStatus(name: "blue", keyID: nil, insecure: true, joined: false)
-        #expect(ReportFormatter.text(cluster) == "blue, insecure, not joined")
+        #expect(ReportFormatter.clusterSummary(cluster) == "blue, insecure, not joined")
     }
 
     @Test("a status names every check")
@@ -161,7 +161,7 @@ struct TextTests {
         ]
     )
     func uptime(seconds: Double, text: String) {
-        #expect(ReportFormatter.uptime(seconds: seconds) == text)
+        #expect(ReportFormatter.formatDuration(seconds: seconds) == text)
     }
 
     @Test(

@@ -32,7 +32,7 @@ import Testing
             ([0x09, 0x92, 0x26, 0x89, 0x93, 0xF2, 0x2C, 0x64, 0x01, 0x19], "0.9.2342.19200300.100.1.25"),
             ([0x88, 0x37, 0x01], "2.999.1"), ([0x81], ""),
         ]
-        for (bytes, text) in known { #expect(DERReader.dotted(bytes[...]) == text) }
-        #expect(!DERReader.dotted(Array(repeating: 0xFF, count: 40)[...]).contains("."))
+        for (bytes, text) in known { #expect(DERReader.dottedOID(bytes[...]) == text) }
+        #expect(!DERReader.dottedOID(Array(repeating: 0xFF, count: 40)[...]).contains("."))
     }
 }

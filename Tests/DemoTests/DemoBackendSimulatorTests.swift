@@ -13,28 +13,36 @@ struct DemoBackendSimulatorTests {
     func workers() {
         let behaviour = DemoBackendSimulator(.steady, start: Self.start)
         for _ in 0..<8 {
-            #expect(behaviour.begin(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(40)))
+            #expect(
+                behaviour.beginRequest(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(40))
+            )
         }
-        #expect(behaviour.begin(now: time(10), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(70)))
+        #expect(
+            behaviour.beginRequest(now: time(10), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(70))
+        )
         #expect(behaviour.inFlight == 9 && behaviour.requests == 9 && behaviour.failures == 0)
-        behaviour.end()
+        behaviour.endRequest()
         #expect(behaviour.inFlight == 8)
     }
 
     @Test("service time ranges from 0.5 to 1.5 times the mean")
     func luck() {
         let behaviour = DemoBackendSimulator(.slow, start: Self.start)
-        #expect(behaviour.begin(now: time(0), difficulty: 0) == .respond(status: 200, after: .milliseconds(40)))
-        #expect(behaviour.begin(now: time(0), difficulty: 1) == .respond(status: 200, after: .milliseconds(120)))
+        #expect(behaviour.beginRequest(now: time(0), difficulty: 0) == .respond(status: 200, after: .milliseconds(40)))
+        #expect(behaviour.beginRequest(now: time(0), difficulty: 1) == .respond(status: 200, after: .milliseconds(120)))
     }
 
     @Test("the weak backend slows down with concurrency")
     func weak() {
         let behaviour = DemoBackendSimulator(.weak, start: Self.start)
-        #expect(behaviour.begin(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(10)))
-        _ = behaviour.begin(now: time(0), difficulty: 0.5)
-        _ = behaviour.begin(now: time(0), difficulty: 0.5)
-        #expect(behaviour.begin(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(190)))
+        #expect(
+            behaviour.beginRequest(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(10))
+        )
+        _ = behaviour.beginRequest(now: time(0), difficulty: 0.5)
+        _ = behaviour.beginRequest(now: time(0), difficulty: 0.5)
+        #expect(
+            behaviour.beginRequest(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(190))
+        )
     }
 
     @Test("the flaky backend fails for two of every five seconds unless failures are disabled")
@@ -42,7 +50,7 @@ struct DemoBackendSimulatorTests {
         let behaviour = DemoBackendSimulator(.flaky, start: Self.start)
         #expect(behaviour.healthReaction(now: time(500)) == .respond(status: 200, after: .zero))
         for second in [1_000, 2_999, 6_500] as [Int64] {
-            #expect(behaviour.begin(now: time(second), difficulty: 0.5) == .hangUp)
+            #expect(behaviour.beginRequest(now: time(second), difficulty: 0.5) == .hangUp)
             #expect(behaviour.healthReaction(now: time(second)) == .respond(status: 503, after: .zero))
         }
         #expect(behaviour.failures == 3)

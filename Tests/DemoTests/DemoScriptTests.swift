@@ -5,7 +5,7 @@ import Testing
 @Suite("The demo's script")
 struct DemoScriptTests {
     private func length(_ script: DemoScript) -> Duration {
-        script.slots.reduce(script.lead) { $0 + $1.length }
+        script.steps.reduce(script.warmUp) { $0 + $1.length }
     }
 
     @Test(
@@ -16,7 +16,7 @@ struct DemoScriptTests {
         let script = DemoScript(seconds: seconds)
         let difference = length(script) - .seconds(seconds)
         #expect(difference < .milliseconds(1) && difference > .milliseconds(-1))
-        #expect(script.slots.allSatisfy { $0.length >= $0.scenario.lengthMin })
+        #expect(script.steps.allSatisfy { $0.length >= $0.scenario.minLength })
         #expect(!script.repeats)
     }
 
@@ -24,7 +24,7 @@ struct DemoScriptTests {
     func nothingIsForgotten(seconds: Int) {
         let script = DemoScript(seconds: seconds)
         for act in DemoScenario.allCases {
-            #expect(script.slots.contains { $0.scenario == act } != script.omitted.contains(act))
+            #expect(script.steps.contains { $0.scenario == act } != script.omittedScenarios.contains(act))
         }
     }
 
@@ -36,12 +36,12 @@ struct DemoScriptTests {
         ] as [(Int, [DemoScenario])]
     )
     func fewerActs(seconds: Int, acts: [DemoScenario]) {
-        #expect(DemoScript(seconds: seconds).slots.map(\.scenario) == acts)
+        #expect(DemoScript(seconds: seconds).steps.map(\.scenario) == acts)
     }
 
     @Test("with spare time, scenarios repeat and the comparison comes last")
     func repeatsInside() {
-        let acts = DemoScript(seconds: 120).slots.map(\.scenario)
+        let acts = DemoScript(seconds: 120).steps.map(\.scenario)
         #expect(acts.count { $0 == .kill } >= 2)
         #expect(acts.last == .comparison)
         #expect(acts.count { $0 == .comparison } == 1)
@@ -50,8 +50,8 @@ struct DemoScriptTests {
     @Test("without a time limit, the script loops")
     func endless() {
         let script = DemoScript(seconds: nil)
-        #expect(script.repeats && script.omitted.isEmpty)
-        #expect(script.slots.map(\.scenario) == DemoScenario.allCases)
-        #expect(script.slots.map(\.length) == DemoScenario.allCases.map(\.length))
+        #expect(script.repeats && script.omittedScenarios.isEmpty)
+        #expect(script.steps.map(\.scenario) == DemoScenario.allCases)
+        #expect(script.steps.map(\.length) == DemoScenario.allCases.map(\.length))
     }
 }

@@ -14,9 +14,9 @@ struct DemoSummaryTests {
         -> [String]
     {
         var load = LoadResults()
-        load.responses = [0, 12_340, 0, 0, 5]
+        load.responsesByStatusClass = [0, 12_340, 0, 0, 5]
         load.lostToKill = 7
-        load.broken = 2
+        load.noResponseCount = 2
         load.failedOver = 31
         var line = DemoBackendReport()
         line.requests = 100
@@ -25,7 +25,7 @@ struct DemoSummaryTests {
             load: load,
             backends: backends,
             comparison: comparison,
-            omitted: omitted,
+            omittedScenarios: omitted,
             elapsed: .seconds(60)
         ).lines
     }

@@ -40,7 +40,7 @@ struct DemoViewTests {
         var line = DemoBackendReport()
         line.requests = requests
         var load = LoadResults()
-        load.responses = [0, requests, 0, 0, failures]
+        load.responsesByStatusClass = [0, requests, 0, 0, failures]
         load.responsesByNode = [requests, 0, requests / 2]
         load.lostToKill = 3
         return DemoView.Snapshot(
@@ -60,7 +60,7 @@ struct DemoViewTests {
 
     private func lines(_ now: DemoView.Snapshot, before: DemoView.Snapshot? = nil, story: [String] = []) -> [ScreenLine]
     {
-        DemoView(now: now, before: before).lines(elapsed: .seconds(12), story: story)
+        DemoView(current: now, previous: before).lines(elapsed: .seconds(12), events: story)
     }
 
     private func line(_ lines: [ScreenLine], _ beginning: String) throws -> ScreenLine {

@@ -6,11 +6,11 @@ import Testing
 @Suite("Evenness of the backends' load")
 struct LoadEvennessTests {
     private func samples(_ counts: [Int], from moment: Int = 100) -> [DemoBackendReport.Sample] {
-        counts.enumerated().map { DemoBackendReport.Sample(moment: moment + $0.offset, inFlight: $0.element) }
+        counts.enumerated().map { DemoBackendReport.Sample(tick: moment + $0.offset, inFlight: $0.element) }
     }
 
     private func evenness(_ backends: [[Int]], weights: [Int]) -> Double? {
-        var evenness = LoadEvenness(weights: weights, moments: 100...200)
+        var evenness = LoadEvenness(weights: weights, ticks: 100...200)
         for (index, counts) in backends.enumerated() { evenness.add(samples(counts), of: index) }
         return evenness.maxOverMean
     }
@@ -37,7 +37,7 @@ struct LoadEvennessTests {
 
     @Test("idle, incomplete and out-of-window ticks are ignored")
     func ignored() throws {
-        var evenness = LoadEvenness(weights: [1, 1], moments: 100...200)
+        var evenness = LoadEvenness(weights: [1, 1], ticks: 100...200)
         #expect(evenness.maxOverMean == nil)
         evenness.add(samples([0, 7, 2]), of: 0)
         evenness.add(samples([0]), of: 1)
@@ -67,8 +67,8 @@ struct LoadEvennessTests {
 
     @Test("ticks are 10 ms intervals of the shared clock")
     func moments() {
-        #expect(DemoBackendReport.moment(at: .uptimeNanoseconds(0)) == 0)
-        #expect(DemoBackendReport.moment(at: .uptimeNanoseconds(9_999_999)) == 0)
-        #expect(DemoBackendReport.moment(at: .uptimeNanoseconds(10_000_000)) == 1)
+        #expect(DemoBackendReport.tick(at: .uptimeNanoseconds(0)) == 0)
+        #expect(DemoBackendReport.tick(at: .uptimeNanoseconds(9_999_999)) == 0)
+        #expect(DemoBackendReport.tick(at: .uptimeNanoseconds(10_000_000)) == 1)
     }
 }

@@ -10,7 +10,7 @@ struct LoadStatisticsTests {
         for (status, node) in [(200, 0), (204, 2), (503, 2)] {
             statistics.recordResponse(status: status, node: node, latency: .milliseconds(1))
         }
-        #expect(statistics.current.responses == [0, 2, 0, 0, 1])
+        #expect(statistics.current.responsesByStatusClass == [0, 2, 0, 0, 1])
         #expect(statistics.current.responsesByNode == [1, 0, 2])
         #expect(statistics.current.responseCount == 3 && statistics.current.failures == 1)
     }
@@ -22,7 +22,8 @@ struct LoadStatisticsTests {
         statistics.recordLost(onPurpose: true)
         statistics.recordLost(onPurpose: false)
         #expect(
-            statistics.current.lostToKill == 2 && statistics.current.broken == 1 && statistics.current.failures == 1
+            statistics.current.lostToKill == 2 && statistics.current.noResponseCount == 1
+                && statistics.current.failures == 1
         )
     }
 

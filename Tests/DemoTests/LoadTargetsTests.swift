@@ -20,7 +20,7 @@ struct LoadTargetsTests {
     private func firsts(_ targets: LoadTargets, now: Duration) -> [Int] {
         var random = Counter()
         var counts = [0, 0, 0]
-        for _ in 0..<10_000 { counts[targets.order(now: now, using: &random)[0]] += 1 }
+        for _ in 0..<10_000 { counts[targets.nodesToTry(now: now, using: &random)[0]] += 1 }
         return counts
     }
 
@@ -32,19 +32,19 @@ struct LoadTargetsTests {
         #expect((1_350...1_650).contains(counts[1]))
         #expect((400...600).contains(counts[2]))
         var random = Counter()
-        #expect(targets.order(now: .zero, using: &random).sorted() == [0, 1, 2])
+        #expect(targets.nodesToTry(now: .zero, using: &random).sorted() == [0, 1, 2])
     }
 
     @Test("a node that refused is tried last for a while, and the others share its clients")
     func refused() {
         var targets = LoadTargets(shares: [80, 15, 5])
-        targets.refused(0, now: .seconds(1))
+        targets.recordConnectFailure(0, now: .seconds(1))
         let counts = firsts(targets, now: .seconds(1))
         #expect(counts[0] == 0)
         #expect((7_300...7_700).contains(counts[1]))
         var random = Counter()
-        #expect(targets.order(now: .seconds(1), using: &random).last == 0)
-        #expect(firsts(targets, now: .seconds(1) + LoadTargets.avoidance)[0] > 0)
+        #expect(targets.nodesToTry(now: .seconds(1), using: &random).last == 0)
+        #expect(firsts(targets, now: .seconds(1) + LoadTargets.connectFailureBackoff)[0] > 0)
     }
 
     @Test("a node counts as killed until it restarts with a new generation")
@@ -54,7 +54,7 @@ struct LoadTargetsTests {
         let generation = targets.targets[0].generation
         targets.apply(.kill(0))
         #expect(targets.targets.map(\.isKilled) == [true, false])
-        targets.refused(0, now: .zero)
+        targets.recordConnectFailure(0, now: .zero)
         targets.apply(.restarted(0, port: 1_003))
         #expect(targets.targets[0] == .init(share: 80, port: 1_003, generation: generation + 1))
         #expect(targets.targets[1].port == 1_002)
@@ -71,7 +71,7 @@ struct LoadTargetsTests {
 
     @Test(
         "commands round-trip through their line format",
-        arguments: [.ports([1, 65_535]), .kill(2), .restarted(1, port: 80), .rate(400), .window, .end]
+        arguments: [.ports([1, 65_535]), .kill(2), .restarted(1, port: 80), .rate(400), .startWindow, .end]
             as [LoadGeneratorCommand]
     )
     func orders(order: LoadGeneratorCommand) {

@@ -37,7 +37,7 @@ struct DiscoveryTests {
         /// Waits until the only list is in a state.
         func until(_ state: DiscoverySourceStatus.State) async throws -> DiscoverySourceStatus {
             while true {
-                if let source = discovery.report.first, source.state == state { return source }
+                if let source = discovery.sourceStatuses.first, source.state == state { return source }
                 try await Task.sleep(for: .milliseconds(5))
             }
         }
@@ -73,10 +73,12 @@ struct DiscoveryTests {
         defer { names.isSilent = false }
         let discovery = Discovery(lookup: names, logger: Self.silent, initialLookupTimeout: .milliseconds(50))
         let configuration = try Self.configuration(#"["app:80", "10.0.0.1:80"]"#)
-        #expect(discovery.unresolved(configuration).pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
+        #expect(
+            discovery.applyWithoutLookups(configuration).pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"]
+        )
         let found = await discovery.apply(configuration)
         #expect(found.pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
-        #expect(discovery.report.map(\.state) == [.unknown])
+        #expect(discovery.sourceStatuses.map(\.state) == [.unknown])
     }
 
     @Test("detects an address change soon after a connection failure", .timeLimit(.minutes(3)))
@@ -86,7 +88,7 @@ struct DiscoveryTests {
         try await Running.with(names, backends: #"["app:80"]"#) { running, first in
             #expect(first == ["10.0.0.1:80", "10.0.0.2:80"])
             names.set("app", ["10.0.0.2", "10.0.0.3"])
-            running.discovery.failedToConnect(pool: "main", backend: "10.0.0.1:80")
+            running.discovery.recordConnectFailure(pool: "main", backend: "10.0.0.1:80")
             await running.until(["10.0.0.2:80", "10.0.0.3:80"])
         }
     }
@@ -97,15 +99,15 @@ struct DiscoveryTests {
         names.isSilent = true
         defer { names.isSilent = false }
         let discovery = Discovery(lookup: names, logger: Self.silent, initialLookupTimeout: .seconds(30))
-        #expect(discovery.unreadLists == nil)
+        #expect(discovery.unloadedListNames == nil)
         let configuration = try Self.configuration(#"["app:80"]"#)
-        _ = discovery.unresolved(configuration)
-        #expect(discovery.unreadLists == ["app"])
+        _ = discovery.applyWithoutLookups(configuration)
+        #expect(discovery.unloadedListNames == ["app"])
         let told = AgedList(values: [ScopedAddress("10.0.0.1")].compactMap(\.self), age: .seconds(1))
         discovery.apply(PeerListQueries(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
         // The name server has not answered yet.
         #expect(await discovery.apply(configuration).pools[0].backends.first?.resolved == [.ip("10.0.0.1", port: 80)])
-        #expect(discovery.unreadLists == [])
+        #expect(discovery.unloadedListNames == [])
     }
 
     @Test("a backend counts as unlisted only after a successful lookup", .timeLimit(.minutes(3)))
@@ -113,13 +115,13 @@ struct DiscoveryTests {
         let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])
         let asked: Set = ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.9:80", "app:80"]
         try await Running.with(names, backends: #"["app:80", "10.0.0.9:80"]"#) { running, _ in
-            #expect(running.discovery.unlisted(asked, of: "main") == ["10.0.0.3:80"])
+            #expect(running.discovery.unlistedBackends(asked, of: "main") == ["10.0.0.3:80"])
             #expect(running.discovery.origin(of: "10.0.0.1:80", in: "main") == .list)
             #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .alongsideLists)
             #expect(running.discovery.origin(of: "app:80", in: "main") == .alongsideLists)
         }
         try await Running.with(names, backends: #"["10.0.0.9:80"]"#) { running, _ in
-            #expect(running.discovery.unlisted(asked, of: "main") == [])
+            #expect(running.discovery.unlistedBackends(asked, of: "main") == [])
             #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .configuration)
         }
     }
@@ -229,7 +231,7 @@ struct DiscoveryTests {
             #expect(held.count == 1)
             try directory.write("list", "[10.0.0.2:1]")
             await running.until(["10.0.0.2:1"])
-            #expect(running.discovery.report.first?.error == nil)
+            #expect(running.discovery.sourceStatuses.first?.error == nil)
         }
     }
 
@@ -239,7 +241,7 @@ struct DiscoveryTests {
         defer { directory.remove() }
         try await Running.with(backends: "{file: \(directory.path)/list}") { running, first in
             #expect(first == [])
-            #expect(running.discovery.report.map(\.state) == [.missing])
+            #expect(running.discovery.sourceStatuses.map(\.state) == [.missing])
             try directory.write("list", "[10.0.0.1:1]")
             await running.until(["10.0.0.1:1"])
         }

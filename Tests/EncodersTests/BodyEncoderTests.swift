@@ -31,8 +31,8 @@ struct BodyEncoderTests {
             let step = bytes[position...].withUnsafeBytes { input in
                 buffer.withUnsafeMutableBytes { encoder.encode(input, purpose, into: $0) }
             }
-            position += step.read
-            output += buffer[..<step.written]
+            position += step.bytesRead
+            output += buffer[..<step.bytesWritten]
             if step.isDone { return output }
         }
     }

@@ -5,7 +5,7 @@ import Testing
 @Suite("Conditional and range requests")
 struct FileConditionTests {
     /// A file last modified on Sun, 06 Nov 1994 08:49:37 GMT.
-    private let file = StaticFileMetadata(size: 10, modified: 784_111_777)
+    private let file = StaticFileMetadata(size: 10, modificationTime: 784_111_777)
 
     private func verdict(_ headers: KeyValuePairs<String, String>) -> FilePreconditions.Outcome? {
         let headers = Dictionary(uniqueKeysWithValues: headers.map { ($0.key, $0.value) })

@@ -103,7 +103,7 @@ extension FuzzTarget {
             ),
         ]
     } parse: { input in
-        _ = DERReader.dotted(input[...])
+        _ = DERReader.dottedOID(input[...])
         let subject = SubjectFormatter.format(der: input)
         return (try? CRL(input[...])) != nil || GnuTLSCertificate(der: input) != nil || !subject.isEmpty
     }

@@ -49,6 +49,6 @@ extension FuzzTarget {
         return utf8(nginx + haproxy + [envoy])
     } parse: { input in
         let importer = Importer(environment: SingleFile(contents: input), checkRegex: RegularExpression.validate)
-        return (try? importer.outcome(of: ["input"])) != nil
+        return (try? importer.importFiles(of: ["input"])) != nil
     }
 }

@@ -82,7 +82,7 @@ extension FuzzTarget {
             networks: [network],
             ports: [80],
             isReady: true,
-            created: 0
+            creationTime: 0
         )
         let reader = LabelReader(listeners: ["web"]) { RegularExpression.validate($0) }
         return compile(FragmentTable(reader.fragments(of: [container]).parts))
@@ -113,7 +113,7 @@ extension FuzzTarget {
         objects.set(try? ingress("b", input), at: "shop/b")
         var translator = ObjectTranslator(
             source,
-            checks: .init(regex: { RegularExpression.validate($0) }, isUsable: { _ in true })
+            checks: .init(checkRegex: { RegularExpression.validate($0) }, isCertificateUsable: { _ in true })
         )
         let changes = objects.takeChanges()
         return compile(

@@ -27,12 +27,12 @@ extension FuzzTarget {
         guard case .complete(let length) = parser.parseRequest(input, limits: limits) else { return false }
         var client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
         if length.isMultiple(of: 2) { client.trustedHeaders = .forwarded }
-        _ = ForwardedClientResolver.client(parser, in: input, peer: client, trusted: AddressSet())
+        _ = ForwardedClientResolver.resolveClient(parser, in: input, peer: client, trusted: AddressSet())
         _ = RequestPath.normalized(parser.request.path.slice(of: input))
         withBytes("192.0.2.1") { name in
             var rewrite = RequestRewrite(client: client, clientAddress: name, via: name, fallbackHost: name)
             rewrite.peerAddress = name
-            var output = [UInt8](repeating: 0, count: parser.rewrittenRequestSizeMax(rewrite))
+            var output = [UInt8](repeating: 0, count: parser.maxRewrittenRequestSize(rewrite))
             let count = output.withUnsafeMutableBytes { parser.writeRequest(input, rewrite, into: $0) }
             let outcome = output[..<count].withUnsafeBytes { backend.parseRequest($0, limits: limits) }
             guard case .complete(count) = outcome, backend.request.framing == parser.request.framing else {
@@ -48,7 +48,7 @@ extension FuzzTarget {
         _ = parser.parseResponse(input, limits: limits, requestMethod: .get)
         let (outcome, head) = parser.parseLenientResponse(input, limits: limits, requestMethod: .get)
         guard case .complete(let length) = outcome else { return false }
-        var output = [UInt8](repeating: 0, count: parser.rewrittenResponseSizeMax())
+        var output = [UInt8](repeating: 0, count: parser.maxRewrittenResponseSize())
         _ = head.withUnsafeBytes { head in
             output.withUnsafeMutableBytes { parser.writeResponse(head, framing: .asIs, connection: .close, into: $0) }
         }
@@ -60,7 +60,7 @@ extension FuzzTarget {
         var (decoder, rest) = (ChunkedDecoder(from: sender), body)
         while !rest.isEmpty {
             switch decoder.next(UnsafeRawBufferPointer(rebasing: rest)) {
-            case .framing(let count), .data(let count), .replaced(let count, _), .repaired(let count, _),
+            case .framing(let count), .data(let count), .nonCanonicalSizeLine(let count, _), .repaired(let count, _),
                 .drop(let count):
                 rest = rest[(rest.startIndex + count)...]
             case .end, .needMore, .failed: return
@@ -104,8 +104,13 @@ extension FuzzTarget {
         for index in 0..<2 { _ = network.add("lb-\(index + 1)", seeds: [0]) }
         network.run(for: .milliseconds(200))
         let (sender, receiver) = (network.nodes[0], network.nodes[1])
-        var opener = PacketOpener(local: receiver.identity, cluster: "apus", security: .insecure, transferMax: 1 << 20)
-        _ = opener.packet(input)
+        var opener = PacketOpener(
+            localIdentity: receiver.identity,
+            cluster: "apus",
+            security: .insecure,
+            maxTransfer: 1 << 20
+        )
+        _ = opener.openPacket(input)
         // The header has 27 bytes and the sender's name, "lb-1" in the seeds.
         let payload = Array(input.dropFirst(31))
         network.deliver(.packet(payload: payload, sender: sender.identity, source: sender.address), to: 1)

@@ -34,7 +34,7 @@ struct ChunkedDecoderTests {
                 // Copy each step's input to guarded memory, so that reading past it crashes.
                 let guarded = GuardedBytes(Array(content[decoded.length..<available]))
                 func slice(_ count: Int) -> UnsafeRawBufferPointer { .init(rebasing: guarded.bytes[..<count]) }
-                let event = decoder.next(guarded.bytes, hopNames: hopNames)
+                let event = decoder.next(guarded.bytes, hopByHopNames: hopNames)
                 if case .needMore = event { break }
                 switch event {
                 case .framing(let count):
@@ -44,7 +44,7 @@ struct ChunkedDecoderTests {
                     decoded.forwarded += slice(count)
                     decoded.payload += slice(count)
                     decoded.length += count
-                case .replaced(let count, let size):
+                case .nonCanonicalSizeLine(let count, let size):
                     decoded.forwarded += sizeLine(size)
                     decoded.length += count
                 case .repaired(let count, let line):
@@ -65,7 +65,7 @@ struct ChunkedDecoderTests {
     }
 
     static func sizeLine(_ size: UInt64) -> [UInt8] {
-        withUnsafeTemporaryAllocation(byteCount: ChunkSizeLine.lengthMax, alignment: 1) {
+        withUnsafeTemporaryAllocation(byteCount: ChunkSizeLine.maxLength, alignment: 1) {
             Array($0[..<ChunkSizeLine.write(size, into: $0)])
         }
     }
@@ -174,7 +174,7 @@ struct ChunkedDecoderTests {
     @Test("a size line is limited")
     func sizeLineLimit() {
         let longest = "5;" + String(repeating: "a", count: 252) + "\r\n"
-        #expect(longest.utf8.count == ChunkedDecoder.sizeLineMax)
+        #expect(longest.utf8.count == ChunkedDecoder.maxSizeLine)
         #expect(decode(longest).error == nil)
         #expect(decode("5;" + String(repeating: "a", count: 253) + "\r\n").error == .sizeLineTooLong)
         #expect(decode("5;" + String(repeating: "a", count: 254)).error == .sizeLineTooLong)

@@ -13,7 +13,7 @@ struct HeaderEditsTests {
     }
 
     private func headers(drop dropped: [String] = [], _ lines: (name: String, value: String)...) -> RequestChanges {
-        RequestChanges(headers: HeaderEdits(dropped: dropped, lines: lines), host: nil, path: nil)
+        RequestChanges(headers: HeaderEdits(droppedNames: dropped, lines: lines), host: nil, path: nil)
     }
 
     @Test("* removes all headers except framing headers")
@@ -72,7 +72,7 @@ struct HeaderEditsTests {
         let host = String(repeating: "h", count: 250)
         let path = "/" + String(repeating: "p", count: 4_000)
         let changes = RequestChanges(
-            headers: HeaderEdits(dropped: [], lines: [("X", String(repeating: "v", count: 4_000))]),
+            headers: HeaderEdits(droppedNames: [], lines: [("X", String(repeating: "v", count: 4_000))]),
             host: host,
             path: PathRewrite(whole: path)
         )
@@ -92,7 +92,7 @@ struct HeaderEditsTests {
 
     @Test("responses change the same way, and keep their framing")
     func responses() throws {
-        let changes = HeaderEdits(dropped: ["server", "Set-Cookie"], lines: [("Set-Cookie", "c=3"), ("X", "")])
+        let changes = HeaderEdits(droppedNames: ["server", "Set-Cookie"], lines: [("Set-Cookie", "c=3"), ("X", "")])
         let response =
             "HTTP/1.1 200 OK\r\nServer: b\r\nSet-Cookie: a=1\r\nContent-Length: 05\r\nset-cookie: b=2\r\nA: b\r\n\r\n"
         let head = try #require(ParsedHead(response: response))

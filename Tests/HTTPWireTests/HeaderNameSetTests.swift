@@ -25,7 +25,7 @@ import Testing
     @Test func only_set_counts_as_replacing_a_header() {
         let changes = RequestChanges(
             headers: HeaderEdits(
-                dropped: ["x-set", "x-removed"],
+                droppedNames: ["x-set", "x-removed"],
                 lines: [("X-Set", "x-removed: 1"), ("x-added", "")]
             ),
             host: nil,

@@ -121,10 +121,10 @@ enum MalformedRequests {
         ].map(host) + [
             MalformedHead("GET / HTTP/1.1\r\n\r\n", .missingHost),
             MalformedHead("GET http://a/ HTTP/1.1\r\n\r\n", .missingHost),
-            MalformedHead("GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n\r\n", .severalHosts),
-            MalformedHead("GET / HTTP/1.1\r\nHost: a\r\nX: y\r\nhOST: b\r\n\r\n", .severalHosts),
-            MalformedHead("GET / HTTP/1.1\r\nHost:\r\nHost: b\r\n\r\n", .severalHosts),
-            MalformedHead("GET / HTTP/1.0\r\nHost: a\r\nHost: a\r\n\r\n", .severalHosts),
+            MalformedHead("GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n\r\n", .duplicateHost),
+            MalformedHead("GET / HTTP/1.1\r\nHost: a\r\nX: y\r\nhOST: b\r\n\r\n", .duplicateHost),
+            MalformedHead("GET / HTTP/1.1\r\nHost:\r\nHost: b\r\n\r\n", .duplicateHost),
+            MalformedHead("GET / HTTP/1.0\r\nHost: a\r\nHost: a\r\n\r\n", .duplicateHost),
             MalformedHead("GET http://a/ HTTP/1.1\r\nHost: b c\r\n\r\n", .malformedHost),
         ]
 

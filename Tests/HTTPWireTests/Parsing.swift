@@ -112,20 +112,20 @@ final class ParsedHead {
         rewrite.peerAddress = parts[1].bytes
         if !sender.trustedHeaders.isEmpty {
             let nobody = AddressSet()
-            let told = ForwardedClientResolver.client(parser, in: guarded.bytes, peer: sender, trusted: nobody)
+            let told = ForwardedClientResolver.resolveClient(parser, in: guarded.bytes, peer: sender, trusted: nobody)
             rewrite.client.forwardedHostPort = told.forwardedHostPort
             if let host = ForwardedClientResolver.host(parser, in: guarded.bytes, trusted: nobody) {
                 rewrite.forwardedHost = host
             }
         }
-        rewrite.cookie = cookie
+        rewrite.cookieEdit = cookie
         if !ownCookie.isEmpty { rewrite.internalCookie = parts[7].bytes }
         rewrite.changes = changes
         rewrite.dropsExpect = dropsExpect
         rewrite.loopToken = isMarked ? CDNLoopToken(prefix: parts[5].bytes, pool: parts[6].bytes) : nil
         rewrite.maxForwards = maxForwards
         return withExtendedLifetime(parts) {
-            written(atMost: parser.rewrittenRequestSizeMax(rewrite)) {
+            written(atMost: parser.maxRewrittenRequestSize(rewrite)) {
                 parser.writeRequest(guarded.bytes, rewrite, into: $0)
             }
         }
@@ -137,7 +137,7 @@ final class ParsedHead {
         connection: DownstreamConnectionHeader = .none,
         changes: HeaderEdits? = nil
     ) -> [UInt8] {
-        written(atMost: parser.rewrittenResponseSizeMax(changes: changes)) {
+        written(atMost: parser.maxRewrittenResponseSize(changes: changes)) {
             parser.writeResponse(
                 guarded.bytes,
                 framing: framing,
@@ -152,7 +152,7 @@ final class ParsedHead {
     func rewrittenResponse(strictTransport: String, changes: HeaderEdits? = nil) -> [UInt8] {
         let value = GuardedBytes(latin1(strictTransport))
         return withExtendedLifetime(value) {
-            written(atMost: parser.rewrittenResponseSizeMax(changes: changes, strictTransport: value.bytes)) {
+            written(atMost: parser.maxRewrittenResponseSize(changes: changes, strictTransport: value.bytes)) {
                 parser.writeResponse(
                     guarded.bytes,
                     framing: .asIs,

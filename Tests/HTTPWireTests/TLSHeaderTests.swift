@@ -54,8 +54,8 @@ struct TLSHeaderTests {
 
     @Test("a route may override the certificate header", arguments: [false, true])
     func changed(isPeerTrusted: Bool) throws {
-        let set = HeaderEdits(dropped: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
-        let other = HeaderEdits(dropped: ["x-other"], lines: [])
+        let set = HeaderEdits(droppedNames: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
+        let other = HeaderEdits(droppedNames: ["x-other"], lines: [])
         func seen(_ headers: HeaderEdits) throws -> [Substring] {
             let changes = RequestChanges(headers: headers, host: nil, path: nil)
             return try rewritten(
@@ -95,7 +95,7 @@ struct TLSHeaderTests {
                 + "Strict-Transport-Security: max-age=60; preload\r\nConnection: close\r\n\r\n"
         )
         #expect(text(parsed.rewrittenResponse()) == head + "\r\n")
-        let changes = HeaderEdits(dropped: ["a"], lines: [("b", "2")])
+        let changes = HeaderEdits(droppedNames: ["a"], lines: [("b", "2")])
         #expect(
             text(parsed.rewrittenResponse(strictTransport: "max-age=60", changes: changes))
                 == "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nb: 2\r\n"
@@ -105,9 +105,9 @@ struct TLSHeaderTests {
 
     @Test("edits report whether they modify Strict-Transport-Security")
     func concernsStrictTransport() {
-        #expect(HeaderEdits(dropped: ["STRICT-transport-security"], lines: []).modifiesHSTS)
-        #expect(HeaderEdits(dropped: [], lines: [("Strict-Transport-Security", "x")]).modifiesHSTS)
-        #expect(!HeaderEdits(dropped: ["a"], lines: [("strict-transport", "x")]).modifiesHSTS)
+        #expect(HeaderEdits(droppedNames: ["STRICT-transport-security"], lines: []).modifiesHSTS)
+        #expect(HeaderEdits(droppedNames: [], lines: [("Strict-Transport-Security", "x")]).modifiesHSTS)
+        #expect(!HeaderEdits(droppedNames: ["a"], lines: [("strict-transport", "x")]).modifiesHSTS)
     }
 
     @Test(

@@ -21,7 +21,7 @@ struct TraceHeaderTests {
             rewrite.dropsTraceState = dropsState
             rewrite.changes = changes
             let memory = UnsafeMutableRawBufferPointer.allocate(
-                byteCount: head.parser.rewrittenRequestSizeMax(rewrite),
+                byteCount: head.parser.maxRewrittenRequestSize(rewrite),
                 alignment: 1
             )
             defer { memory.deallocate() }
@@ -40,7 +40,7 @@ struct TraceHeaderTests {
 
     @Test("a route that removes traceparent takes precedence")
     func removed() throws {
-        let headers = HeaderEdits(dropped: ["traceparent"], lines: [])
+        let headers = HeaderEdits(droppedNames: ["traceparent"], lines: [])
         let changes = RequestChanges(headers: headers, host: nil, path: nil, prefix: "")
         #expect(try !written("traceparent: x\r\n", changes: changes).contains("traceparent"))
     }

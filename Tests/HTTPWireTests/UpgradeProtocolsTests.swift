@@ -5,7 +5,7 @@ import Testing
 struct UpgradeProtocolsTests {
     private func wanted(_ headers: String, of names: [String], line: String = "GET / HTTP/1.1") throws -> String? {
         let head = try #require(ParsedHead(request: "\(line)\r\nHost: a\r\n\(headers)\r\n"))
-        return UpgradeProtocols(names).requested(by: head.parser, in: head.guarded.bytes).map { head.text($0) }
+        return UpgradeProtocols(names).protocolRequested(by: head.parser, in: head.guarded.bytes).map { head.text($0) }
     }
 
     @Test(

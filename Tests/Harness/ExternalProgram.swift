@@ -9,7 +9,7 @@ final class ExternalProgram: Sendable {
     private let process: pid_t
     private let status = Monitor<CInt?>(nil)
     /// An upper bound on the descriptors that tests have open.
-    private static let descriptorsMax: CInt = 4_096
+    private static let maxDescriptors: CInt = 4_096
 
     /// Starts a program found in PATH.
     ///
@@ -44,7 +44,7 @@ final class ExternalProgram: Sendable {
         }
         if let inherited { posix_spawn_file_actions_adddup2(&actions, inherited, 3) }
         // Close inherited descriptors, or the child would keep the nodes' connections open.
-        for descriptor in (inherited == nil ? 3 : 4)..<min(getdtablesize(), Self.descriptorsMax) {
+        for descriptor in (inherited == nil ? 3 : 4)..<min(getdtablesize(), Self.maxDescriptors) {
             posix_spawn_file_actions_addclose(&actions, descriptor)
         }
         var process: pid_t = 0

@@ -24,7 +24,7 @@ final class FakeContainerSource: Sendable {
             guard let tree = YAMLReader.tree(of: container.value, report: ValidationReport(file: "")) else {
                 throw WireError.malformed(container.value)
             }
-            return ConfigurationFragment(origin: "container \(container.key)", created: index, tree: tree)
+            return ConfigurationFragment(origin: "container \(container.key)", creationTime: index, tree: tree)
         }
         state.update { state in
             state.containers.fragments = FragmentTable(parts)

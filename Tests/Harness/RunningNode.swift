@@ -103,7 +103,7 @@ struct RunningNode: Sendable {
     func get(_ path: String = "/") throws -> Message { try exchange(Request.get(path)) }
 
     /// Waits until the node is ready.
-    func untilReady() async throws { try await node.untilReady() }
+    func untilReady() async throws { try await node.waitUntilReady() }
 
     var isReady: Bool { node.isReady }
 

@@ -6,7 +6,7 @@ import Testing
     private func verdict(checkers: [String]) -> ClusterHealthState {
         let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
         var verdict = ClusterHealthState(nodeName: "a", timing: timing, now: .zero)
-        _ = verdict.assigned(to: checkers, now: .zero)
+        _ = verdict.setCandidates(to: checkers, now: .zero)
         return verdict
     }
 

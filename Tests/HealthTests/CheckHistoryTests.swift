@@ -46,7 +46,7 @@ import Testing
         var history = CheckHistory(healthyThreshold: 2, unhealthyThreshold: 3)
         let counts = [true, true, true, false, true, false, false, false, false, true, true, true].map {
             _ = history.record(isSuccess: $0)
-            return history.confirmations
+            return history.confirmingResultCount
         }
         #expect(counts == [1, 2, 3, 0, 1, 0, 0, 3, 4, 0, 2, 3])
     }

@@ -23,7 +23,7 @@ import Testing
     /// A node that has these checker candidates but no results yet.
     private func makeUnchecked(_ candidates: [String]) -> ClusterHealthState {
         var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
-        _ = verdict.assigned(to: candidates, now: .zero)
+        _ = verdict.setCandidates(to: candidates, now: .zero)
         return verdict
     }
 
@@ -38,7 +38,7 @@ import Testing
     }
 
     @Test func times_follow_from_the_check() {
-        #expect(Self.timing.freshFor == .seconds(14))
+        #expect(Self.timing.reportTTL == .seconds(14))
         #expect(Self.timing.reportTimeout == .seconds(3))
         #expect(Self.timing.downRecheckInterval == .seconds(50))
         #expect(Self.timing.successGracePeriod == .seconds(1))
@@ -51,23 +51,23 @@ import Testing
     @Test func a_node_alone_follows_its_own_checks() {
         var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
         #expect(verdict.state == .unchecked && !verdict.isChecking)
-        #expect(verdict.assigned(to: ["a"], now: .zero) == .init(checks: .begin))
-        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(verdict: .becameUp))
+        #expect(verdict.setCandidates(to: ["a"], now: .zero) == .init(checkAction: .startChecking))
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(transition: .becameUp))
         #expect(verdict.recordCheck(failedOnce, now: .seconds(6)) == .none)
-        #expect(verdict.recordCheck(lost, now: .seconds(11)) == .init(verdict: .becameDown))
-        #expect(verdict.recordCheck(reached, now: .seconds(16)) == .init(verdict: .becameUp))
+        #expect(verdict.recordCheck(lost, now: .seconds(11)) == .init(transition: .becameDown))
+        #expect(verdict.recordCheck(reached, now: .seconds(16)) == .init(transition: .becameUp))
     }
 
     // MARK: When a node checks
 
     @Test func node_checks_once_and_then_relies_on_the_checkers() {
         var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
-        #expect(verdict.assigned(to: ["b", "c", "d"], now: .zero) == .init(checks: .begin))
+        #expect(verdict.setCandidates(to: ["b", "c", "d"], now: .zero) == .init(checkAction: .startChecking))
         // A peer's report is enough for the initial state.
-        #expect(verdict.receiveReport(from: "b", up, now: .seconds(1)) == .init(verdict: .becameUp))
-        #expect(!verdict.isReached)
-        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(checks: .end))
-        #expect(verdict.isReached)
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(1)) == .init(transition: .becameUp))
+        #expect(!verdict.wasReachedLocally)
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(checkAction: .stopChecking))
+        #expect(verdict.wasReachedLocally)
         #expect(verdict.localObservation(now: .seconds(1)) == nil)
         for second in 2...100 {
             for member in ["b", "c", "d"] {
@@ -79,42 +79,48 @@ import Testing
     @Test func failing_majority_triggers_a_local_check_that_can_mark_it_down() {
         var verdict = makeHealthy()
         #expect(verdict.receiveReport(from: "b", hasJustFailed, now: .seconds(1)) == .none)
-        #expect(verdict.receiveReport(from: "c", hasJustFailed, now: .seconds(2)) == .init(checks: .now))
+        #expect(verdict.receiveReport(from: "c", hasJustFailed, now: .seconds(2)) == .init(checkAction: .checkNow))
         #expect(verdict.recordCheck(failedOnce, now: .seconds(2)) == .none)
         #expect(verdict.receiveReport(from: "b", down, now: .seconds(11)) == .none)
-        #expect(verdict.receiveReport(from: "c", down, now: .seconds(12)) == .init(verdict: .becameDown, checks: .soon))
+        #expect(
+            verdict.receiveReport(from: "c", down, now: .seconds(12))
+                == .init(transition: .becameDown, checkAction: .checkSoon)
+        )
         // The local threshold has not been reached yet.
         #expect(verdict.isDownOnlyByPeers && verdict.isChecking)
-        #expect(verdict.recordCheck(failedOnce, now: .seconds(12)) == .init(checks: .soon))
-        #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(checks: .end))
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(12)) == .init(checkAction: .checkSoon))
+        #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(checkAction: .stopChecking))
         #expect(!verdict.isDownOnlyByPeers)
     }
 
     @Test func others_do_not_take_out_a_backend_that_has_just_served_a_request() {
         var verdict = makeHealthy()
         _ = verdict.receiveReport(from: "b", down, now: .seconds(1))
-        verdict.requestsSucceeded(now: .seconds(1))
-        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .init(checks: .now))
+        verdict.recordRequestSuccess(now: .seconds(1))
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .init(checkAction: .checkNow))
         #expect(verdict.recordCheck(failedOnce, now: .seconds(1)) == .none)
-        verdict.requestsSucceeded(now: .seconds(2))
+        verdict.recordRequestSuccess(now: .seconds(2))
         #expect(verdict.receiveReport(from: "b", down, now: .seconds(2)) == .none)
         // The backend has served no request for a second.
-        #expect(verdict.receiveReport(from: "c", down, now: .seconds(3)) == .init(verdict: .becameDown, checks: .soon))
+        #expect(
+            verdict.receiveReport(from: "c", down, now: .seconds(3))
+                == .init(transition: .becameDown, checkAction: .checkSoon)
+        )
     }
 
     @Test func the_own_thresholds_take_out_a_backend_that_serves_requests() {
         var verdict = makeHealthy()
-        _ = verdict.requestsFailed(now: .seconds(1))
-        verdict.requestsSucceeded(now: .seconds(2))
-        #expect(verdict.recordCheck(lost, now: .seconds(2)) == .init(verdict: .becameDown))
+        _ = verdict.recordRequestFailures(now: .seconds(1))
+        verdict.recordRequestSuccess(now: .seconds(2))
+        #expect(verdict.recordCheck(lost, now: .seconds(2)) == .init(transition: .becameDown))
     }
 
     @Test func passing_local_check_refutes_and_replaces_checkers() {
         var verdict = makeHealthy()
         _ = verdict.receiveReport(from: "b", down, now: .seconds(1))
-        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .init(checks: .now))
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .init(checkAction: .checkNow))
         // Only d is left of the checkers, and e and f follow.
-        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(checks: .end))
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(checkAction: .stopChecking))
         #expect(verdict.checkers == ["d", "e", "f"])
         #expect(verdict.receiveReport(from: "b", down, now: .seconds(2)) == .none)
         // A refuted member counts again once its report changes.
@@ -129,7 +135,7 @@ import Testing
         #expect(verdict.recordCheck(reached, now: .seconds(1)) == .none)
         #expect(verdict.checkers == ["d", "a"] && verdict.isChecking)
         _ = verdict.receiveReport(from: "b", up, now: .seconds(2))
-        #expect(verdict.receiveReport(from: "c", up, now: .seconds(2)) == .init(checks: .end))
+        #expect(verdict.receiveReport(from: "c", up, now: .seconds(2)) == .init(checkAction: .stopChecking))
     }
 
     @Test func the_first_three_check_whatever_is_known_of_the_others() {
@@ -137,42 +143,49 @@ import Testing
         _ = verdict.recordCheck(reached, now: .zero)
         for member in ["b", "c", "d"] { _ = verdict.receiveReport(from: member, up, now: .zero) }
         #expect(verdict.isChecking)
-        #expect(verdict.assigned(to: ["b", "c", "d", "a"], now: .zero) == .init(checks: .end))
+        #expect(verdict.setCandidates(to: ["b", "c", "d", "a"], now: .zero) == .init(checkAction: .stopChecking))
         // Older releases rely only on the first three candidates.
-        #expect(verdict.assigned(to: ["b", "c", "d", "a"], without: ["b"], now: .zero) == .init(checks: .begin))
+        #expect(
+            verdict.setCandidates(to: ["b", "c", "d", "a"], without: ["b"], now: .zero)
+                == .init(checkAction: .startChecking)
+        )
     }
 
     @Test func faulty_members_are_not_relied_on() {
         var verdict = makeUnchecked(["b", "c", "d", "e"])
-        _ = verdict.assigned(to: ["b", "c", "d", "e"], without: ["b", "c"], now: .zero)
+        _ = verdict.setCandidates(to: ["b", "c", "d", "e"], without: ["b", "c"], now: .zero)
         _ = verdict.recordCheck(reached, now: .zero)
-        #expect(verdict.receiveReport(from: "d", up, now: .zero) == .init(checks: .end))
+        #expect(verdict.receiveReport(from: "d", up, now: .zero) == .init(checkAction: .stopChecking))
         #expect(verdict.receiveReport(from: "b", down, now: .seconds(1)) == .none)
         #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .none)
     }
 
     @Test func failing_requests_trigger_an_immediate_check() {
         var verdict = makeHealthy()
-        #expect(verdict.requestsFailed(now: .seconds(1)) == .init(checks: .now))
-        #expect(verdict.requestsFailed(now: .seconds(1)) == .none)
+        #expect(verdict.recordRequestFailures(now: .seconds(1)) == .init(checkAction: .checkNow))
+        #expect(verdict.recordRequestFailures(now: .seconds(1)) == .none)
         #expect(verdict.recordCheck(failedOnce, now: .seconds(2)) == .none)
         // A backend that only this node cannot reach is down only here, and local checks continue.
-        #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(verdict: .becameDown))
+        #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(transition: .becameDown))
         #expect(verdict.receiveReport(from: "b", up, now: .seconds(20)) == .none)
         #expect(verdict.isChecking)
-        #expect(verdict.recordCheck(reached, now: .seconds(22)) == .init(verdict: .becameUp, checks: .end))
+        #expect(
+            verdict.recordCheck(reached, now: .seconds(22)) == .init(transition: .becameUp, checkAction: .stopChecking)
+        )
     }
 
     @Test func any_peer_success_triggers_a_check_of_a_down_backend() {
         var verdict = makeUnchecked(["b", "c", "d"])
         for member in ["b", "c", "d"] { _ = verdict.receiveReport(from: member, down, now: .zero) }
-        #expect(verdict.recordCheck(lost, now: .zero) == .init(verdict: .becameDown, checks: .end))
-        #expect(verdict.receiveReport(from: "e", up, now: .seconds(1)) == .init(checks: .now))
+        #expect(verdict.recordCheck(lost, now: .zero) == .init(transition: .becameDown, checkAction: .stopChecking))
+        #expect(verdict.receiveReport(from: "e", up, now: .seconds(1)) == .init(checkAction: .checkNow))
         // Only e reaches the backend, which triggers a single local check.
-        #expect(verdict.recordCheck(lost, now: .seconds(1)) == .init(checks: .end))
+        #expect(verdict.recordCheck(lost, now: .seconds(1)) == .init(checkAction: .stopChecking))
         #expect(verdict.receiveReport(from: "e", up, now: .seconds(2)) == .none)
-        #expect(verdict.receiveReport(from: "b", up, now: .seconds(3)) == .init(checks: .now))
-        #expect(verdict.recordCheck(reached, now: .seconds(3)) == .init(verdict: .becameUp, checks: .end))
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(3)) == .init(checkAction: .checkNow))
+        #expect(
+            verdict.recordCheck(reached, now: .seconds(3)) == .init(transition: .becameUp, checkAction: .stopChecking)
+        )
     }
 
     @Test func down_backend_is_checked_rarely_unless_the_pool_is_down() {
@@ -180,29 +193,31 @@ import Testing
         _ = verdict.receiveReport(from: "b", down, now: .zero)
         _ = verdict.recordCheck(lost, now: .zero)
         for second in 1..<50 { #expect(verdict.receiveReport(from: "b", down, now: .seconds(second)) == .none) }
-        #expect(verdict.nextEvent == .seconds(50))
-        #expect(verdict.tick(now: .seconds(50)) == .init(checks: .begin))
-        #expect(verdict.recordCheck(lost, now: .seconds(50)) == .init(checks: .end))
-        #expect(verdict.setPoolDown(true, now: .seconds(51)) == .init(checks: .begin))
+        #expect(verdict.nextTickAt == .seconds(50))
+        #expect(verdict.tick(now: .seconds(50)) == .init(checkAction: .startChecking))
+        #expect(verdict.recordCheck(lost, now: .seconds(50)) == .init(checkAction: .stopChecking))
+        #expect(verdict.setPoolDown(true, now: .seconds(51)) == .init(checkAction: .startChecking))
         #expect(verdict.recordCheck(lost, now: .seconds(52)) == .none)
         // Another backend has recovered, so this one is checked twice more.
         #expect(verdict.setPoolDown(false, now: .seconds(53)) == .none)
         #expect(verdict.recordCheck(lost, now: .seconds(54)) == .none)
-        #expect(verdict.recordCheck(lost, now: .seconds(59)) == .init(checks: .end))
+        #expect(verdict.recordCheck(lost, now: .seconds(59)) == .init(checkAction: .stopChecking))
     }
 
     @Test func silence_keeps_the_last_state_until_an_own_check_says_otherwise() {
         var verdict = makeHealthy(["b"])
-        #expect(verdict.nextEvent == .seconds(14))
+        #expect(verdict.nextTickAt == .seconds(14))
         #expect(verdict.tick(now: .seconds(14)) == .none)
-        #expect(verdict.nextEvent == .seconds(17))
-        #expect(verdict.tick(now: .seconds(17)) == .init(checks: .begin))
-        #expect(verdict.nextEvent == nil)
+        #expect(verdict.nextTickAt == .seconds(17))
+        #expect(verdict.tick(now: .seconds(17)) == .init(checkAction: .startChecking))
+        #expect(verdict.nextTickAt == nil)
         #expect(verdict.recordCheck(failedOnce, now: .seconds(18)) == .none)
-        #expect(verdict.recordCheck(lost, now: .seconds(28)) == .init(verdict: .becameDown))
+        #expect(verdict.recordCheck(lost, now: .seconds(28)) == .init(transition: .becameDown))
         // A new successful peer report triggers a check.
-        #expect(verdict.receiveReport(from: "b", up, now: .seconds(29)) == .init(checks: .now))
-        #expect(verdict.recordCheck(reached, now: .seconds(29)) == .init(verdict: .becameUp, checks: .end))
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(29)) == .init(checkAction: .checkNow))
+        #expect(
+            verdict.recordCheck(reached, now: .seconds(29)) == .init(transition: .becameUp, checkAction: .stopChecking)
+        )
     }
 
     // MARK: Which reports count
@@ -212,7 +227,7 @@ import Testing
         #expect(verdict.receiveReport(from: "b", .init(isUp: true, streak: 1, age: .seconds(14)), now: .zero) == .none)
         #expect(verdict.state == .unchecked && verdict.records.isEmpty)
         #expect(
-            verdict.receiveReport(from: "b", .init(isUp: true, streak: 1, age: .seconds(13)), now: .zero).verdict
+            verdict.receiveReport(from: "b", .init(isUp: true, streak: 1, age: .seconds(13)), now: .zero).transition
                 == .becameUp
         )
     }
@@ -230,8 +245,8 @@ import Testing
 
     @Test func former_checkers_count_until_a_current_one_reports() {
         var verdict = makeHealthy()
-        #expect(verdict.assigned(to: ["e", "f", "g"], now: .seconds(1)) == .none)
-        #expect(verdict.receiveReport(from: "e", hasJustFailed, now: .seconds(2)) == .init(checks: .now))
+        #expect(verdict.setCandidates(to: ["e", "f", "g"], now: .seconds(1)) == .none)
+        #expect(verdict.receiveReport(from: "e", hasJustFailed, now: .seconds(2)) == .init(checkAction: .checkNow))
     }
 
     @Test func reports_under_the_local_name_are_ignored() {
@@ -244,9 +259,9 @@ import Testing
     @Test func many_observers_do_not_push_checkers_out() {
         var verdict = makeHealthy()
         for number in 0..<1_000 { _ = verdict.receiveReport(from: "x\(number)", down, now: .seconds(1)) }
-        #expect(verdict.records.count == ClusterHealthState.recordsMax)
+        #expect(verdict.records.count == ClusterHealthState.maxRecords)
         #expect(verdict.records.map(\.member).starts(with: ["b", "c", "d"]))
-        #expect(verdict.assigned(to: ["a"], now: .seconds(1)).checks == .now)
+        #expect(verdict.setCandidates(to: ["a"], now: .seconds(1)).checkAction == .checkNow)
         #expect(verdict.recordCheck(reached, now: .seconds(2)) == .none)
         #expect(verdict.state == .up)
     }

@@ -7,7 +7,7 @@ import Testing
     private func verdict(isUp: Bool, _ reports: [String: Bool]) -> ClusterHealthState {
         let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
         var verdict = ClusterHealthState(nodeName: "a", timing: timing, now: .zero)
-        _ = verdict.assigned(to: ["a"], now: .zero)
+        _ = verdict.setCandidates(to: ["a"], now: .zero)
         _ = verdict.recordCheck(
             CheckHistory(state: isUp ? .up : .down, healthyThreshold: 1, unhealthyThreshold: 1),
             now: .zero
@@ -20,8 +20,8 @@ import Testing
 
     private func faulty(_ verdicts: ClusterHealthState...) -> Set<String> {
         var members = FaultyMemberDetector()
-        for verdict in verdicts { members.count(verdict) }
-        return members.names
+        for verdict in verdicts { members.countReports(verdict) }
+        return members.faultyMembers
     }
 
     @Test func member_that_reports_most_healthy_backends_down_is_faulty() {

@@ -21,22 +21,25 @@ import Testing
         _ failure: HealthCheckStateMachine.Failure? = nil,
         _ transition: CheckHistory.Transition = .unchanged
     ) -> HealthCheckStateMachine.Action {
-        .conclude(.init(check: check, failure: failure, transition: transition, nextAfter: .seconds(4)))
+        .conclude(.init(checkID: check, failure: failure, transition: transition, nextCheckDelay: .seconds(4)))
     }
 
     @Test mutating func a_backend_comes_up_and_goes_down() {
         var machine = machine()
         #expect(machine.start(using: &random) == .schedule(after: .milliseconds(500)))
         #expect(machine.tick() == .connect(check: 1, timeout: .seconds(1)))
-        #expect(machine.connected(check: 1, using: &random) == .sendRequest(check: 1))
-        #expect(machine.receivedResponse(check: 1, status: 204, using: &random) == conclusion(1, nil, .becameUp))
+        #expect(machine.connected(currentCheckID: 1, using: &random) == .sendRequest(check: 1))
+        #expect(
+            machine.receivedResponse(currentCheckID: 1, status: 204, using: &random) == conclusion(1, nil, .becameUp)
+        )
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
-        #expect(machine.failed(check: 2, using: &random) == conclusion(2, .connect))
+        #expect(machine.failed(currentCheckID: 2, using: &random) == conclusion(2, .connect))
         #expect(machine.history.state == .up)
         #expect(machine.tick() == .connect(check: 3, timeout: .seconds(1)))
-        #expect(machine.connected(check: 3, using: &random) == .sendRequest(check: 3))
+        #expect(machine.connected(currentCheckID: 3, using: &random) == .sendRequest(check: 3))
         #expect(
-            machine.receivedResponse(check: 3, status: 503, using: &random) == conclusion(3, .status(503), .becameDown)
+            machine.receivedResponse(currentCheckID: 3, status: 503, using: &random)
+                == conclusion(3, .status(503), .becameDown)
         )
         #expect(machine.history.state == .down)
     }
@@ -45,71 +48,75 @@ import Testing
     mutating func expected_statuses_are_ranges(status: Int, isSuccess: Bool) {
         var machine = machine()
         _ = machine.tick()
-        _ = machine.connected(check: 1, using: &random)
-        _ = machine.receivedResponse(check: 1, status: status, using: &random)
+        _ = machine.connected(currentCheckID: 1, using: &random)
+        _ = machine.receivedResponse(currentCheckID: 1, status: status, using: &random)
         #expect(machine.history.state == (isSuccess ? .up : .down))
     }
 
     @Test mutating func tcp_check_passes_on_connect() {
         var machine = machine(.tcp)
         _ = machine.tick()
-        #expect(machine.connected(check: 1, using: &random) == conclusion(1, nil, .becameUp))
-        #expect(machine.receivedResponse(check: 1, status: 200, using: &random) == .none)
+        #expect(machine.connected(currentCheckID: 1, using: &random) == conclusion(1, nil, .becameUp))
+        #expect(machine.receivedResponse(currentCheckID: 1, status: 200, using: &random) == .none)
     }
 
     @Test mutating func runner_validates_an_exchange_check() {
         var machine = machine(.exchange)
         _ = machine.tick()
-        #expect(machine.connected(check: 1, using: &random) == .sendRequest(check: 1))
-        #expect(machine.receivedResponse(check: 1, status: 200, using: &random) == .none)
-        #expect(machine.receivedResponse(check: 1, isExpected: true, using: &random) == conclusion(1, nil, .becameUp))
-        _ = machine.tick()
-        _ = machine.connected(check: 2, using: &random)
+        #expect(machine.connected(currentCheckID: 1, using: &random) == .sendRequest(check: 1))
+        #expect(machine.receivedResponse(currentCheckID: 1, status: 200, using: &random) == .none)
         #expect(
-            machine.receivedResponse(check: 2, isExpected: false, using: &random) == conclusion(2, .invalidResponse)
+            machine.receivedResponse(currentCheckID: 1, isExpected: true, using: &random)
+                == conclusion(1, nil, .becameUp)
+        )
+        _ = machine.tick()
+        _ = machine.connected(currentCheckID: 2, using: &random)
+        #expect(
+            machine.receivedResponse(currentCheckID: 2, isExpected: false, using: &random)
+                == conclusion(2, .invalidResponse)
         )
     }
 
     @Test mutating func time_runs_out_while_connecting_or_waiting() {
         var machine = machine()
         _ = machine.tick()
-        #expect(machine.timedOut(check: 1, using: &random) == conclusion(1, .timeout, .becameDown))
+        #expect(machine.timedOut(currentCheckID: 1, using: &random) == conclusion(1, .timeout, .becameDown))
         _ = machine.tick()
-        _ = machine.connected(check: 2, using: &random)
-        #expect(machine.timedOut(check: 2, using: &random) == conclusion(2, .timeout))
+        _ = machine.connected(currentCheckID: 2, using: &random)
+        #expect(machine.timedOut(currentCheckID: 2, using: &random) == conclusion(2, .timeout))
     }
 
     @Test mutating func a_connection_that_breaks_before_the_response_is_a_failure() {
         var machine = machine()
         _ = machine.tick()
-        _ = machine.connected(check: 1, using: &random)
-        #expect(machine.failed(check: 1, using: &random) == conclusion(1, .invalidResponse, .becameDown))
+        _ = machine.connected(currentCheckID: 1, using: &random)
+        #expect(machine.failed(currentCheckID: 1, using: &random) == conclusion(1, .invalidResponse, .becameDown))
     }
 
     @Test mutating func skipped_check_records_nothing_and_reschedules() {
         var machine = machine()
         let before = machine.history.state
         _ = machine.tick()
-        guard case .schedule = machine.skipped(check: 1, using: &random) else {
+        guard case .schedule = machine.skipped(currentCheckID: 1, using: &random) else {
             Issue.record("no other check is due")
             return
         }
         #expect(machine.history.state == before)
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
-        #expect(machine.skipped(check: 1, using: &random) == .none)
+        #expect(machine.skipped(currentCheckID: 1, using: &random) == .none)
     }
 
     @Test mutating func late_events_are_ignored() {
         var machine = machine()
         _ = machine.tick()
-        _ = machine.timedOut(check: 1, using: &random)
-        #expect(machine.connected(check: 1, using: &random) == .none)
+        _ = machine.timedOut(currentCheckID: 1, using: &random)
+        #expect(machine.connected(currentCheckID: 1, using: &random) == .none)
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
-        #expect(machine.connected(check: 1, using: &random) == .none)
-        #expect(machine.failed(check: 1, using: &random) == .none)
-        #expect(machine.timedOut(check: 1, using: &random) == .none)
-        #expect(machine.connected(check: 2, using: &random) == .sendRequest(check: 2))
-        #expect(machine.receivedResponse(check: 1, status: 200, using: &random) == .none)
+        #expect(machine.connected(currentCheckID: 1, using: &random) == .none)
+        #expect(machine.failed(currentCheckID: 1, using: &random) == .none)
+        #expect(machine.timedOut(currentCheckID: 1, using: &random) == .none)
+        #expect(machine.connected(currentCheckID: 2, using: &random) == .sendRequest(check: 2))
+        #expect(machine.receivedResponse(currentCheckID: 1, status: 200, using: &random) == .none)
         #expect(machine.history.state == .down)
     }
 
@@ -125,7 +132,7 @@ import Testing
         #expect(machine.fastDelay(using: &random) == .seconds(2))
         _ = machine.tick()
         #expect(machine.fastDelay(using: &random) == nil)
-        _ = machine.failed(check: 1, using: &random)
+        _ = machine.failed(currentCheckID: 1, using: &random)
         #expect(machine.fastDelay(using: &random) == .seconds(2))
         _ = machine.stop()
         #expect(machine.fastDelay(using: &random) == nil)
@@ -139,8 +146,8 @@ import Testing
         var checking = machine()
         _ = checking.tick()
         #expect(checking.stop() == .abandon(check: 1))
-        #expect(checking.connected(check: 1, using: &random) == .none)
-        #expect(checking.failed(check: 1, using: &random) == .none)
+        #expect(checking.connected(currentCheckID: 1, using: &random) == .none)
+        #expect(checking.failed(currentCheckID: 1, using: &random) == .none)
         #expect(checking.stop() == .none)
         #expect(checking.history.state == .unchecked)
     }

@@ -5,10 +5,10 @@ import Testing
 @Suite struct HealthRuleTests {
     private typealias CheckResult = HealthRule.CheckResult
 
-    private static let reaches = CheckResult(isUp: true, hasSucceeded: true)
-    private static let hasJustFailed = CheckResult(isUp: true, hasSucceeded: false)
-    private static let unreachable = CheckResult(isUp: false, hasSucceeded: false)
-    private static let hasJustSucceeded = CheckResult(isUp: false, hasSucceeded: true)
+    private static let reaches = CheckResult(isUp: true, lastCheckPassed: true)
+    private static let hasJustFailed = CheckResult(isUp: true, lastCheckPassed: false)
+    private static let unreachable = CheckResult(isUp: false, lastCheckPassed: false)
+    private static let hasJustSucceeded = CheckResult(isUp: false, lastCheckPassed: true)
     private static let all = [reaches, hasJustFailed, unreachable, hasJustSucceeded]
     private static let states: [CheckHistory.State] = [.unchecked, .up, .down]
 
@@ -20,9 +20,9 @@ import Testing
     ) -> CheckHistory.State {
         HealthRule.state(
             before: before,
-            own: own,
+            local: own,
             hasServed: hasServed,
-            others: others,
+            peers: others,
             checkerCount: others.count + (own == nil ? 0 : 1)
         )
     }
@@ -36,7 +36,7 @@ import Testing
     @Test func passing_local_check_overrules_peers() {
         for others in Self.peerResults {
             for count in others.count...others.count + 1 {
-                let next = HealthRule.state(before: .up, own: Self.reaches, others: others, checkerCount: count)
+                let next = HealthRule.state(before: .up, local: Self.reaches, peers: others, checkerCount: count)
                 #expect(next == .up, "\(others)")
             }
         }
@@ -45,7 +45,7 @@ import Testing
     @Test func nothing_is_down_without_a_failed_check_of_this_nodes_own() {
         for others in Self.peerResults {
             for before in Self.states where before != .down {
-                let next = HealthRule.state(before: before, own: nil, others: others, checkerCount: others.count)
+                let next = HealthRule.state(before: before, local: nil, peers: others, checkerCount: others.count)
                 #expect(next != .down, "\(before), \(others)")
             }
         }
@@ -82,16 +82,16 @@ import Testing
     }
 
     @Test func majority_failure_or_any_recovery_triggers_a_check() {
-        #expect(HealthRule.needsImmediateCheck(.up, others: [Self.hasJustFailed]))
-        #expect(!HealthRule.needsImmediateCheck(.up, others: [Self.unreachable, Self.reaches]))
-        #expect(HealthRule.needsImmediateCheck(.up, others: [Self.unreachable, Self.reaches, Self.hasJustFailed]))
+        #expect(HealthRule.needsImmediateCheck(.up, peers: [Self.hasJustFailed]))
+        #expect(!HealthRule.needsImmediateCheck(.up, peers: [Self.unreachable, Self.reaches]))
+        #expect(HealthRule.needsImmediateCheck(.up, peers: [Self.unreachable, Self.reaches, Self.hasJustFailed]))
         #expect(
-            HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded])
+            HealthRule.needsImmediateCheck(.down, peers: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded])
         )
-        #expect(!HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.hasJustFailed]))
+        #expect(!HealthRule.needsImmediateCheck(.down, peers: [Self.unreachable, Self.hasJustFailed]))
         #expect(
-            !HealthRule.needsImmediateCheck(.up, others: [])
-                && !HealthRule.needsImmediateCheck(.unchecked, others: [Self.unreachable])
+            !HealthRule.needsImmediateCheck(.up, peers: [])
+                && !HealthRule.needsImmediateCheck(.unchecked, peers: [Self.unreachable])
         )
     }
 }

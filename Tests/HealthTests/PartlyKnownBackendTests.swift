@@ -16,7 +16,7 @@ import Testing
         var verdicts = knowing.map { ClusterHealthState(nodeName: $0, timing: Self.timing, isAdded: true, now: .zero) }
         var nextChecks = knowing.map { _ in 0 }
         var counts = knowing.map { _ in 0 }
-        for index in verdicts.indices { _ = verdicts[index].assigned(to: candidates, now: .zero) }
+        for index in verdicts.indices { _ = verdicts[index].setCandidates(to: candidates, now: .zero) }
         for second in 0..<200 {
             let now = Duration.seconds(second)
             for index in verdicts.indices {

@@ -11,7 +11,7 @@ private struct EjectingPool {
 
     mutating func failuresReached(_ index: Int, now: Duration) -> PassiveEjection.Outcome {
         let isAllowed = ejectedCount < limits.maxEjected(of: backends.count)
-        return backends[index].failuresReached(limits, isAllowed: isAllowed, now: now)
+        return backends[index].handleFailureThreshold(limits, isAllowed: isAllowed, now: now)
     }
 
     mutating func tick(now: Duration) -> [Int] {
@@ -22,7 +22,7 @@ private struct EjectingPool {
 @Suite struct PassiveEjectionTests {
     private func pool(_ count: Int, percent: Int = 50, longest: Duration = .seconds(100)) -> EjectingPool {
         EjectingPool(
-            limits: .init(base: .seconds(10), longest: longest, percentMax: percent),
+            limits: .init(baseDuration: .seconds(10), maxDuration: longest, maxPercent: percent),
             backends: Array(repeating: PassiveEjection(), count: count)
         )
     }
@@ -78,10 +78,10 @@ private struct EjectingPool {
     }
 
     @Test func a_check_ends_an_ejection_for_broken_connections_alone() {
-        let limits = PassiveEjection.Limits(base: .seconds(10), longest: .seconds(100), percentMax: 50)
+        let limits = PassiveEjection.Limits(baseDuration: .seconds(10), maxDuration: .seconds(100), maxPercent: 50)
         for cause in [PassiveEjection.Cause.connections, .responses] {
             var ejection = PassiveEjection()
-            _ = ejection.failuresReached(limits, isAllowed: true, cause: cause, now: .zero)
+            _ = ejection.handleFailureThreshold(limits, isAllowed: true, cause: cause, now: .zero)
             #expect(ejection.checkSucceeded(now: .seconds(1)) == (cause == .connections))
             #expect(ejection.isActive == (cause == .responses))
         }
@@ -89,11 +89,11 @@ private struct EjectingPool {
 
     @Test(arguments: [(nil, false), (1, false), (3, true)])
     func a_check_ends_no_second_one_unless_a_request_has_succeeded_since(servedAt: Int?, isEnded: Bool) {
-        let limits = PassiveEjection.Limits(base: .seconds(10), longest: .seconds(100), percentMax: 50)
+        let limits = PassiveEjection.Limits(baseDuration: .seconds(10), maxDuration: .seconds(100), maxPercent: 50)
         var ejection = PassiveEjection()
-        _ = ejection.failuresReached(limits, isAllowed: true, cause: .connections, now: .zero)
+        _ = ejection.handleFailureThreshold(limits, isAllowed: true, cause: .connections, now: .zero)
         #expect(ejection.checkSucceeded(now: .seconds(2)) == true)
-        _ = ejection.failuresReached(
+        _ = ejection.handleFailureThreshold(
             limits,
             isAllowed: true,
             cause: .connections,

@@ -19,7 +19,7 @@ struct SimulatedCluster {
         var verdict: ClusterHealthState
         var history: CheckHistory
         var nextCheck: Duration?
-        var nextTelling = Duration.zero
+        var nextReportTime = Duration.zero
         var isAlive = true
         var isDraining = false
         /// Whether the backend responds to this node.
@@ -72,7 +72,7 @@ struct SimulatedCluster {
         let assignment = CheckerAssignment(members: able)
         let candidates = assignment.checkers(of: backend, count: CheckerAssignment.candidateCount)
         for index in nodes.indices where nodes[index].isAlive {
-            take(nodes[index].verdict.assigned(to: candidates, now: now), at: index)
+            take(nodes[index].verdict.setCandidates(to: candidates, now: now), at: index)
         }
     }
 
@@ -103,34 +103,34 @@ struct SimulatedCluster {
             take(nodes[index].verdict.recordCheck(nodes[index].history, now: now), at: index)
             if transition != .unchanged { broadcast(index) }
         }
-        if let event = nodes[index].verdict.nextEvent, event <= now {
+        if let event = nodes[index].verdict.nextTickAt, event <= now {
             take(nodes[index].verdict.tick(now: now), at: index)
         }
-        if nodes[index].nextTelling <= now { broadcast(index) }
+        if nodes[index].nextReportTime <= now { broadcast(index) }
     }
 
     private mutating func take(_ change: ClusterHealthState.Change, at index: Int) {
-        if change.verdict != .unchanged { log.append((now, nodes[index].name, change.verdict)) }
-        switch change.checks {
+        if change.transition != .unchanged { log.append((now, nodes[index].name, change.transition)) }
+        switch change.checkAction {
         case .unchanged: break
-        case .begin, .now:
+        case .startChecking, .checkNow:
             if nodes[index].nextCheck == nil {
                 nodes[index].history = Self.history(nodes[index].verdict.state)
                 nodes[index].nextCheck = now + CheckSchedule(interval: Self.interval).firstDelay(using: &random)
             }
-            if change.checks == .now { nodes[index].nextCheck = now }
-        case .soon:
+            if change.checkAction == .checkNow { nodes[index].nextCheck = now }
+        case .checkSoon:
             let delay = CheckSchedule(interval: Self.interval).fastDelay(
                 threshold: nodes[index].history.unhealthyThreshold,
                 using: &random
             )
             nodes[index].nextCheck = nodes[index].nextCheck.map { min($0, now + delay) }
-        case .end: nodes[index].nextCheck = nil
+        case .stopChecking: nodes[index].nextCheck = nil
         }
     }
 
     private mutating func broadcast(_ index: Int) {
-        nodes[index].nextTelling = now + .seconds(1)
+        nodes[index].nextReportTime = now + .seconds(1)
         guard let observation = nodes[index].verdict.localObservation(now: now) else { return }
         for other in nodes.indices where other != index && Double.random(in: 0..<1, using: &random) >= loss {
             let arrival = now + .milliseconds(Int.random(in: 0...200, using: &random))

@@ -6,7 +6,7 @@ import Testing
     private func verdict(checkers: [String], isAdded: Bool = false) -> ClusterHealthState {
         let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
         var verdict = ClusterHealthState(nodeName: "a", timing: timing, isAdded: isAdded, now: .zero)
-        _ = verdict.assigned(to: checkers, now: .zero)
+        _ = verdict.setCandidates(to: checkers, now: .zero)
         return verdict
     }
 
@@ -100,7 +100,7 @@ import Testing
         }
         #expect(verdict.upSince == .seconds(5))
         #expect(verdict.removeMember("c", now: .seconds(11)) == .none)
-        _ = verdict.assigned(to: ["a", "b", "d"], now: .seconds(11))
+        _ = verdict.setCandidates(to: ["a", "b", "d"], now: .seconds(11))
         // With two votes, the later one completes the majority.
         #expect(verdict.upSince == .seconds(6))
         _ = verdict.recordCheck(history(.up), now: .seconds(12))

@@ -18,7 +18,7 @@ import Testing
         let imported = try nginx(
             "server { listen 80; location /in/ { \(directive) proxy_pass http://10.0.0.1; } location / { return 200; } }"
         )
-        #expect(imported.outcome.remarks.contains { $0.kind == .refused })
+        #expect(imported.outcome.remarks.contains { $0.kind == .denied })
         let route = try #require(imported.configuration.listeners[0].routes.first { $0.match.path == .prefix("/in") })
         guard case .respond(let response) = route.target else { return #expect(Bool(false), "\(imported.yaml)") }
         #expect(response.status == 403)
@@ -131,7 +131,7 @@ import Testing
             "\(imported.yaml)"
         )
         #expect(imported.yaml.contains("- match: {path: /out}\n        respond: {status: 403}"))
-        #expect(imported.outcome.remarks.filter { $0.kind == .refused }.count == 2)
+        #expect(imported.outcome.remarks.filter { $0.kind == .denied }.count == 2)
     }
 
     @Test("unsupported Envoy access filters deny all requests")

@@ -69,7 +69,7 @@ import Testing
             "\(imported.yaml)"
         )
         #expect(imported.yaml.contains("pool: a"), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.first?.kind == .refused)
+        #expect(imported.outcome.remarks.first?.kind == .denied)
     }
 
     @Test("clients cannot spoof the JWT payload header")
@@ -161,7 +161,7 @@ import Testing
     func closed(filters: String) throws {
         let imported = try imported(filters: filters)
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}"), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.contains { $0.kind == .refused })
+        #expect(imported.outcome.remarks.contains { $0.kind == .denied })
     }
 
     @Test("two authentication filters deny all requests")
@@ -259,7 +259,7 @@ import Testing
 
     @Test("unneeded fields do not affect the output, and others are reported")
     func unneededFields() throws {
-        let names = EnvoyFieldTable.unneeded.subtracting(["server_header_transformation"]).sorted()
+        let names = EnvoyFieldTable.unneededFields.subtracting(["server_header_transformation"]).sorted()
         let plain = try imported(manager: names.map { "\($0): 7" }.joined(separator: "\n          "))
         #expect(try plain.yaml == imported().yaml)
         #expect(plain.remarks == [])

@@ -35,7 +35,7 @@ import Testing
         let importer = Importer(environment: TestFiles(files: ["file": text]), checkRegex: { _ in nil })
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
-            outcome = try importer.outcome(of: ["file"], for: product)
+            outcome = try importer.importFiles(of: ["file"], for: product)
         } catch {
             return try #require(!error.lines.isEmpty)
         }

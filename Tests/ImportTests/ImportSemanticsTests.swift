@@ -159,7 +159,7 @@ import Testing
             "server { listen 81; location / { proxy_pass http://10.0.0.1; } location /old/ { fastcgi_pass a:9000; } }"
         )
         #expect(code.yaml.contains("- match: {path_prefix: /old}\n        respond: {status: 501}"), "\(code.yaml)")
-        #expect(code.outcome.remarks.map(\.kind) == [.unserved])
+        #expect(code.outcome.remarks.map(\.kind) == [.returns501])
     }
 
     @Test("a map may name another map")
@@ -246,7 +246,7 @@ import Testing
             """
         )
         #expect(!imported.yaml.contains("pool: "), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.contains { $0.kind == .unserved })
+        #expect(imported.outcome.remarks.contains { $0.kind == .returns501 })
     }
 
     @Test("an invalid TCP condition blocks later routes, but an invalid name is only dropped")
@@ -269,7 +269,7 @@ import Testing
         )
         #expect(imported.configuration.listeners[0].streams?.map(\.pool) == [0], "\(imported.yaml)")
         #expect(imported.yaml.contains("match: {sni: a.example}"), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.count { $0.kind == .unserved } == 1)
+        #expect(imported.outcome.remarks.count { $0.kind == .returns501 } == 1)
     }
 
     @Test("capture groups in a response rule do not affect the path")

@@ -31,12 +31,12 @@ struct PackagedHostTests {
         ])
         let host = PackagedHost(files: Self.host.files, sockets: sockets)
         let outcome = try Importer(environment: files, checkRegex: { _ in nil })
-            .outcome(of: ["/etc/nginx/nginx.conf"], for: .nginx, on: host)
+            .importFiles(of: ["/etc/nginx/nginx.conf"], for: .nginx, on: host)
         #expect(outcome.errors == [], "\(outcome.text)")
         let configuration = try Configuration.load(
             yaml: outcome.text,
             file: "apus.yaml",
-            host: HostInfo(instances: 3, sockets: sockets),
+            host: HostInfo(instanceCount: 3, sockets: sockets),
             checkRegex: { _ in nil }
         )
         return (outcome, configuration)

@@ -41,7 +41,7 @@ struct Imported {
     /// Imports a file, with others that it may include; fails when Apus refuses the resulting configuration.
     init(_ text: String, _ name: String, others: [String: String] = [:], from product: SourceProduct? = nil) throws {
         let files = TestFiles(files: others.merging([name: text]) { $1 })
-        outcome = try Importer(environment: files, checkRegex: { _ in nil }).outcome(of: [name], for: product)
+        outcome = try Importer(environment: files, checkRegex: { _ in nil }).importFiles(of: [name], for: product)
         #expect(outcome.errors == [], "\(outcome.text)")
         configuration = try Configuration.load(yaml: outcome.text, file: "apus.yaml", checkRegex: { _ in nil })
     }

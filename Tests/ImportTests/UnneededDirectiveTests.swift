@@ -57,7 +57,7 @@ import Testing
             neverUnneeded: ["auth_jwt_type", "http2", "modsecurity"]
         )
         expectCoverage(
-            of: NginxDirectiveTable.upstream,
+            of: NginxDirectiveTable.upstreamRules,
             by: upstreams.map { ($0.name, $0.arguments) }
         )
     }
@@ -72,7 +72,9 @@ import Testing
             families: HAProxyKeywordTable.prefixRules,
             by: lines.map { ($0.name, $0.arguments) }
         )
-        for (keyword, table) in [("server", HAProxyKeywordTable.server), ("bind", HAProxyKeywordTable.bind)] {
+        for (keyword, table) in [
+            ("server", HAProxyKeywordTable.serverOptions), ("bind", HAProxyKeywordTable.bindOptions),
+        ] {
             let words = lines.filter { $0.name == keyword }.flatMap(\.arguments)
             let used = zip(words, words.dropFirst() + [""]).map { (name: $0, words: [$1]) }
             expectCoverage(of: table.mapValues(\.rule), by: used)
@@ -85,7 +87,7 @@ import Testing
         #expect(all.flatMap(\.remarks) == [])
         // Remarks name a field without its message, but a filter with its full prefix.
         func name(_ text: String) -> String { String(text.split(separator: ".").last ?? "") }
-        let claims = EnvoyFieldTable.differences.merging(EnvoyFieldTable.filters) { first, _ in first }.compactMap {
+        let claims = EnvoyFieldTable.differences.merging(EnvoyFieldTable.filterRules) { first, _ in first }.compactMap {
             key,
             rule in
             switch rule {
@@ -93,7 +95,7 @@ import Testing
             default: nil
             }
         }
-        let entries = EnvoyFieldTable.unneeded.union(claims).map { ($0, DirectiveRule.unneeded("")) }
+        let entries = EnvoyFieldTable.unneededFields.union(claims).map { ($0, DirectiveRule.unneeded("")) }
         expectCoverage(
             of: Dictionary(uniqueKeysWithValues: entries),
             by: all.flatMap(\.outcome.remarks).map { (name($0.directive), []) }

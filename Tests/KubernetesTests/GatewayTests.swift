@@ -169,7 +169,7 @@ struct GatewayTests {
             KubernetesFixture.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#),
             generation: 2
         )
-        #expect(old.compactMap { $0.report(in: world.objects, at: "later") }.isEmpty)
+        #expect(old.compactMap { $0.apiWrite(in: world.objects, at: "later") }.isEmpty)
         #expect(try world.write(at: "later") == ["PATCH a/status"])
         let conditions = world.objects.httpRoutes["shop/a"]?.status?.parents.last?.conditions
         #expect(
@@ -195,7 +195,8 @@ struct GatewayTests {
         let known = watches.map(\.name).filter { store.hasSynced([$0]) }
         #expect(known == ["namespaces", "gatewayclasses", "gateways", "httproutes", "grpcroutes", "referencegrants"])
         #expect(
-            store.objects.gateways.count == 1 && store.problem == nil && store.rejections["gateways"]?.status == status
+            store.objects.gateways.count == 1 && store.watchError == nil
+                && store.unavailableKindErrors["gateways"]?.status == status
         )
     }
 }

@@ -53,7 +53,7 @@ extension KubernetesFixture {
 
     /// Applies the pending API writes and returns them.
     mutating func write(at time: String = "now") throws -> [String] {
-        let reports = join().writes.compactMap { $0.report(in: objects, at: time) }
+        let reports = join().writes.compactMap { $0.apiWrite(in: objects, at: time) }
         for report in reports { try perform(report) }
         return reports.map { "\($0.method) \($0.path.split(separator: "/").suffix(2).joined(separator: "/"))" }
     }
@@ -72,7 +72,7 @@ extension KubernetesFixture {
 
     private struct Patch<Status: Decodable>: Decodable { var status: Status }
 
-    private mutating func perform(_ report: IngressReporter.Report) throws {
+    private mutating func perform(_ report: IngressReporter.APIWrite) throws {
         let (body, steps) = (try JSONEncoder().encode(report.body), report.path.split(separator: "/"))
         func patch<Kind: GatewayKind>(_ kind: Kind.Type) throws {
             guard steps.dropLast(2).last == Kind.resource.name[...] else { return }

@@ -23,8 +23,8 @@ struct KubernetesFixture {
             """
         file = try Configuration.load(yaml: yaml, file: "apus.yaml", checkRegex: { _ in nil })
         let checks = IngressController.Validators(
-            regex: { $0 == "(" ? "is no expression" : nil },
-            isUsable: { $0.chain != $0.key }
+            checkRegex: { $0 == "(" ? "is no expression" : nil },
+            isCertificateUsable: { $0.chain != $0.key }
         )
         translator = ObjectTranslator(try #require(file.kubernetes), checks: checks)
     }

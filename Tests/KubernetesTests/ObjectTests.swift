@@ -75,7 +75,7 @@ struct ObjectTests {
         var source = KubernetesSource(listeners: [])
         source.tokenFile = "/dev/null"
         let server = KubernetesClient(source, variable: { _ in nil }) { request throws(APIFailure) in
-            tell.yield((request.url, store.objects.classes.keys.sorted()))
+            tell.yield((request.url, store.objects.ingressClasses.keys.sorted()))
             let number = count.add(1, ordering: .relaxed).oldValue
             guard number < answers.count else { throw APIFailure("is away") }
             guard let piece = request.onChunk else { return (200, Array(answers[number].utf8)) }
@@ -102,9 +102,9 @@ struct ObjectTests {
         let (one, other) = (ObjectStore(), ObjectStore())
         one.replace(Array(world.objects.secrets.values), isFromServer: true)
         var pages = 0
-        let isCopied = await ObjectWatch<Secret>(store: other).copy { key in
+        let isCopied = await ObjectWatch<Secret>(store: other).copyFromMember { key in
             pages += 1
-            return ObjectWatch<Secret>(store: one).page(after: key)
+            return ObjectWatch<Secret>(store: one).encodePage(after: key)
         }
         #expect(isCopied && pages > 3 && other.objects.secrets == world.objects.secrets && !other.isLive(["secrets"]))
         one.replace([Secret](), isFromServer: false)

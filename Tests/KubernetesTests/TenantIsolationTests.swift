@@ -26,10 +26,10 @@ import Testing
         var lines: [String] = []
         for listener in configuration.listeners {
             let limits = ListenerSettings.SharedResources(
-                slots: ListenerConcurrencyLimits(listener),
-                buckets: TokenBucketTable(sets: 1)
+                concurrencyLimits: ListenerConcurrencyLimits(listener),
+                tokenBuckets: TokenBucketTable(sets: 1)
             )
-            let limiters = LimiterFactory(listener: listener.name, table: limits.buckets)
+            let limiters = LimiterFactory(listener: listener.name, table: limits.tokenBuckets)
             let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, previous: nil)
             for path in ["/", "/api", "/API/v1", "/api/v1/a", "/a/../api", "/a%2f..%2fb", "//api"] {
                 let line = Sample.withRequest(line: "GET \(path) HTTP/1.1", host: "shop.test") { parser, bytes in

@@ -72,7 +72,7 @@ import Testing
         let reader = try self.pipe()
         let counts = LogLossCounters()
         let place = LogOutput.Destination.file(self.directory.file("file"))
-        let output = LogOutput(place, bytesMax: 100_000, counts: counts) { Array("\($0) lost\n".utf8) }
+        let output = LogOutput(place, maxBytes: 100_000, counts: counts) { Array("\($0) lost\n".utf8) }
         // A pipe takes 40 lines in each page (fcntl F_GETPIPE_SZ); 20 more have to wait.
         let pages = Int(fcntl(reader.descriptor, 1_032)) / 4_096
         let first = String(repeating: "x", count: 99) + "\n"
@@ -89,15 +89,15 @@ import Testing
     }
 
     @Test func limit_line_length_by_destination() throws {
-        #expect(LogOutput.Destination.file(self.directory.file("file")).lineMax(nil) == 32_767)
-        #expect(LogOutput.Destination.file(self.directory.file("file")).lineMax(10_000) == 10_000)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLine(nil) == 32_767)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLine(10_000) == 10_000)
     }
 
     @Test func keep_the_longest_lines_of_two_nodes_apart_in_one_pipe() async throws {
         let reader = try self.pipe()
         let place = LogOutput.Destination.file(self.directory.file("file"))
-        let outputs = (0..<2).map { _ in LogOutput.plain(place, bytesMax: 4 << 20) }
-        let lines = ["x", "y"].map { String(repeating: $0, count: place.lineMax(nil) - 1) + "\n" }
+        let outputs = (0..<2).map { _ in LogOutput.plain(place, maxBytes: 4 << 20) }
+        let lines = ["x", "y"].map { String(repeating: $0, count: place.maxLine(nil) - 1) + "\n" }
         // More than the pipe has room for, so that both wait for the reader again and again.
         async let text = reader.text(until: "last\n")
         for _ in 0..<300 { for (output, line) in zip(outputs, lines) { output.write(line) } }

@@ -79,9 +79,9 @@ import Testing
     func keep_all_fields_where_a_line_has_a_limit(form: NodeLogMessage.Format) {
         var message = Self.message
         let whole = self.text(message, form)
-        #expect(message.bytes(as: form, lineMax: 200) == message.bytes(as: form))
+        #expect(message.bytes(as: form, maxLine: 200) == message.bytes(as: form))
         message.metadata["reason"] = "\(String(repeating: "\u{1B}é", count: 1_000)) "
-        let line = String(decoding: message.bytes(as: form, lineMax: 200), as: UTF8.self)
+        let line = String(decoding: message.bytes(as: form, maxLine: 200), as: UTF8.self)
         // The severity in front is not a part of the text.
         #expect((190...203).contains(line.utf8.count) && line.hasSuffix("\n"), "\(line)")
         #expect(line.contains(#"\u{1b}é…"#) || line.contains(#"é\u{1b}…"#), "\(line)")

@@ -66,10 +66,10 @@ final class Reader: Sendable {
 
 extension LogOutput {
     /// An output with the settings that most tests need.
-    static func plain(_ place: Destination, bytesMax: Int = 1 << 20, counts: LogLossCounters = LogLossCounters())
+    static func plain(_ place: Destination, maxBytes: Int = 1 << 20, counts: LogLossCounters = LogLossCounters())
         -> LogOutput
     {
-        LogOutput(place, bytesMax: bytesMax, counts: counts)
+        LogOutput(place, maxBytes: maxBytes, counts: counts)
     }
 
     func write(_ text: String) { self.write(Array(text.utf8)) }

@@ -83,9 +83,9 @@ import Testing
         let size = wanted ?? 8_096
         for address in [SyslogServer.Address.unix(directory.file("other")), .udp("a", port: 1), .tcp("a", port: 1)] {
             let server = SyslogServer(address, facility: 16, tag: "edge")
-            let lineMax = LogOutput.Destination.syslog(server).lineMax(wanted)
+            let maxLine = LogOutput.Destination.syslog(server).maxLine(wanted)
             var form = SyslogFormatter(server, hasSeverities: false)
-            var message = form.message(for: [UInt8](repeating: UInt8(ascii: "x"), count: lineMax - 1))[...]
+            var message = form.message(for: [UInt8](repeating: UInt8(ascii: "x"), count: maxLine - 1))[...]
             if case .tcp = address {
                 let length = message.prefix { $0 != UInt8(ascii: " ") }
                 message = message.dropFirst(length.count + 1)
@@ -157,7 +157,7 @@ import Testing
         #expect(message.hasPrefix("<28>1 ") && message.hasSuffix(" - - backend is down pool=web"))
         log.setSyslogServer(
             SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"),
-            messageMax: 1_024
+            maxMessage: 1_024
         )
         logger.warning("backend is down", metadata: ["reason": "\(String(repeating: "x", count: 2_000))", "zone": "a"])
         let long = server.next()

@@ -162,12 +162,12 @@ struct ConnectionTests {
     func goAway() {
         let client = FramePeer()
         client.begin(1)
-        client.session.sendGoAway(lastStream: .max)
+        client.session.sendGoAway(lastStreamID: .max)
         client.read()
         client.begin(3)
         #expect(client.goAwayCode == 0 && client.streams.count == 2)
         client.session.rejectsNewStreams = true
-        client.session.sendGoAway(lastStream: client.session.lastStream)
+        client.session.sendGoAway(lastStreamID: client.session.lastStreamID)
         client.begin(5)
         #expect(client.frames.last?.number() == 3 && client.response(5).reset == 7 && client.streams.count == 2)
         client.streams[1].write("HTTP/1.1 204 No Content\r\n\r\n")

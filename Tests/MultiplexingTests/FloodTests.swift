@@ -27,7 +27,7 @@ struct FloodTests {
         }
         #expect(client.goAwayCode == nil, "\(Self.floods[kind].0)")
         client.send([[UInt8]](repeating: frame.bytes, count: 1_500).flatMap { $0 })
-        #expect(client.goAwayCode == Self.enhanceYourCalm && client.session.endCode == .enhanceYourCalm)
+        #expect(client.goAwayCode == Self.enhanceYourCalm && client.session.goAwayCode == .enhanceYourCalm)
     }
 
     @Test("responses earn credit for overhead frames")

@@ -126,7 +126,8 @@ import Testing
         while true {
             let count: Int
             switch decoder.next(rest) {
-            case .data(let used), .framing(let used), .replaced(let used, _), .repaired(let used, _), .drop(let used):
+            case .data(let used), .framing(let used), .nonCanonicalSizeLine(let used, _), .repaired(let used, _),
+                .drop(let used):
                 count = used
             case .end(let used):
                 try #require(used == rest.count)

@@ -101,7 +101,7 @@ final class FramePeer: StreamSessionDelegate {
     ) {
         let configuration = HTTP2Configuration(
             requestLimits: limits,
-            streams: streams,
+            maxConcurrentStreams: streams,
             supportsExtendedConnect: takesTunnels
         )
         let workspace = HeaderBufferPool(randomWord: { 0x0123_4567_89AB_CDEF })
@@ -124,7 +124,11 @@ final class FramePeer: StreamSessionDelegate {
     /// Creates the server side for a client session.
     init(joining client: FramePeer) {
         let limits = HeadLimits(headerSize: 32_768, headerCount: 100)
-        let configuration = HTTP2Configuration(requestLimits: limits, streams: 100, supportsExtendedConnect: false)
+        let configuration = HTTP2Configuration(
+            requestLimits: limits,
+            maxConcurrentStreams: 100,
+            supportsExtendedConnect: false
+        )
         self.session = HTTP2Session(configuration, isSecure: false, bufferPool: HeaderBufferPool(randomWord: { 0 }))
         self.session.delegate = self
         self.forwardsOutput = true
@@ -193,7 +197,7 @@ final class FramePeer: StreamSessionDelegate {
     func read() {
         var target = [UInt8](repeating: 0, count: 40_000)
         while true {
-            let count = target.withUnsafeMutableBytes { self.session.produce(into: $0) }
+            let count = target.withUnsafeMutableBytes { self.session.writeOutput(into: $0) }
             self.unread += target.prefix(count)
             self.session.dispatchEvents()
             if count == 0, !self.session.hasMoreOutput { break }

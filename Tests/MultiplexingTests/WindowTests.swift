@@ -75,7 +75,7 @@ struct WindowTests {
         var target = [UInt8](repeating: 0, count: 32_000)
         var sizes: [Int] = []
         repeat {
-            sizes.append(target.withUnsafeMutableBytes { client.session.produce(into: $0) })
+            sizes.append(target.withUnsafeMutableBytes { client.session.writeOutput(into: $0) })
         } while client.session.hasMoreOutput
         #expect(sizes.reduce(0, +) > 100_000 && sizes.count <= 4)
     }

@@ -12,7 +12,7 @@ struct BackPressureTests {
     /// With a much smaller one, loopback's large segments wait for timers.
     private static let receiveBuffer = 1 << 19
     /// The most that node and kernel may buffer: both sides' socket buffers plus one read.
-    private static let bufferedMax = 8 << 20
+    private static let maxBuffered = 8 << 20
 
     private static let chunkSize = 1 << 16
     private static let pattern = (0..<chunkSize).map { UInt8(truncatingIfNeeded: $0 &+ ($0 >> 8) &* 7) }
@@ -102,7 +102,7 @@ struct BackPressureTests {
             let client = try Client(node.endpoint, receiveBuffer: Self.receiveBuffer)
             try client.send(isTunnel ? WebSocket.request() : Request.get())
             try stalled.wait("the backend to be held up") { $0 != nil }
-            #expect(try #require(stalled.now) < Self.bufferedMax + Self.receiveBufferMax)
+            #expect(try #require(stalled.now) < Self.maxBuffered + Self.maxReceiveBuffer)
             #expect(try client.stream.readHead()?.status == (isTunnel ? 101 : 200))
             #expect(try Self.receiveAll(client.stream))
         }
@@ -144,7 +144,7 @@ struct BackPressureTests {
             let stalled = Monitor<Int?>(nil)
             startThread { try? Self.sendAll(client.stream, stalled: stalled) }
             try stalled.wait("the client to be held up") { $0 != nil }
-            #expect(try #require(stalled.now) < Self.bufferedMax + Self.receiveBufferMax)
+            #expect(try #require(stalled.now) < Self.maxBuffered + Self.maxReceiveBuffer)
             gate.open()
             if unread != .body, unread != .stream { #expect(try client.response().status == 101) }
             #expect(try client.response().status == 200)
@@ -153,7 +153,7 @@ struct BackPressureTests {
     }
 
     /// The largest receive buffer that the kernel gives a TCP socket, in bytes.
-    private static let receiveBufferMax: Int = {
+    private static let maxReceiveBuffer: Int = {
         let descriptor = open("/proc/sys/net/ipv4/tcp_rmem", O_RDONLY)
         defer { close(descriptor) }
         var text = [UInt8](repeating: 0, count: 128)
@@ -174,7 +174,7 @@ struct BackPressureTests {
             var sent = 0
             var isHeldUp = false
             // The kernel's receive buffer does not count as the node's memory.
-            let limit = Self.bufferedMax + Self.receiveBufferMax
+            let limit = Self.maxBuffered + Self.maxReceiveBuffer
             while sent < limit, !isHeldUp {
                 var descriptor = pollfd(fd: client.stream.descriptor, events: Int16(POLLOUT), revents: 0)
                 if poll(&descriptor, 1, 500) == 0 {

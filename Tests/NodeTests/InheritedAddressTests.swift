@@ -27,7 +27,7 @@ struct InheritedAddressTests {
                 health: {address: "\(Endpoint(other.localAddress).text)"}
                 """
             let configuration = try Configuration.load(yaml: yaml, file: "apus.yaml", checkRegex: { _ in nil })
-                .using(inherited)
+                .assigningSockets(inherited)
             return configuration.listeners.map(\.socket) + [configuration.health?.socket]
         }
         let one = "a: {address: \"\(address)\", pool: main}"

@@ -11,7 +11,7 @@ import Testing
         let steps = try #require(stage.current).steps.map(\.hosts)
         #expect(steps.map(\.count) == [1, 2, 2, 2, 2])
         #expect(Set((steps[0] + steps[1]).map { stage.nodes[$0]?.status.zone }).count == 3)
-        stage.run { $0.current?.step == 2 }
+        stage.run { $0.current?.startedStepCount == 2 }
         #expect(stage.seconds >= 60 && stage.hosts(thatServed: "good") == steps[0])
         stage.settle()
         #expect(stage.current?.state == .done && stage.served == ["good"])

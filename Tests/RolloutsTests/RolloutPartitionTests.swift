@@ -14,7 +14,7 @@ import Testing
         for victim in ["a", "b", "c", "d"] {
             var stage = RolloutSimulation(zones: Self.zones)
             try stage.begin("good", watch: 12)
-            stage.run { $0.current?.step == step }
+            stage.run { $0.current?.startedStepCount == step }
             let isFirst = stage.current?.steps[0].hosts == [victim] && step <= 1
             let isWatched = step > 0 && stage.current?.steps[step - 1].hosts == [victim]
             stage.nodes[victim]?.isAlive = false
@@ -61,7 +61,7 @@ import Testing
     func rejectionHolds() throws {
         var stage = RolloutSimulation(zones: Self.zones)
         try stage.begin("new", watch: 0)
-        stage.run { $0.current?.step == 2 }
+        stage.run { $0.current?.startedStepCount == 2 }
         stage.nodes["d"]?.side = 1
         _ = stage.nodes["d"]?.machine.abort(by: "ops", clock: 1)
         stage.settle()

@@ -94,7 +94,7 @@ struct RolloutSimulation {
     mutating func begin(_ hash: String, at name: String = "a", watch: UInt64 = 60, isAnnounced: Bool = true) throws {
         var draft = Rollout()
         (draft.id, draft.revision.hash, draft.options.observationTime) = (random.next(), hash, watch * 1_000)
-        draft.options.requestsMin = min(500, Int(watch) * 10)
+        draft.options.minRequests = min(500, Int(watch) * 10)
         let (statuses, now) = (ask(reached(from: name), by: name), now(at: name))
         try nodes[name]?.machine.begin(draft, statuses, now: now)
         if isAnnounced { _ = ask(reached(from: name), by: name) }
@@ -116,7 +116,7 @@ struct RolloutSimulation {
         run(sourceLocation: sourceLocation) { stage in
             stage.names.allSatisfy { name in
                 guard let node = stage.nodes[name], node.isAlive, node.status.isParticipating else { return true }
-                return node.machine.running == nil && node.status.servedRevision == node.machine.desiredRevision
+                return node.machine.runningRollout == nil && node.status.servedRevision == node.machine.desiredRevision
                     && stage.reached(from: name).allSatisfy { stage.nodes[$0]?.machine.history == node.machine.history }
             }
         }
@@ -145,7 +145,7 @@ struct RolloutSimulation {
     private func follow(_ node: inout Node) {
         node.status.servedRevision = node.machine.desiredRevision
         if let hash = node.machine.desiredRevision?.hash { node.servedHashes.insert(hash) }
-        guard let running = node.machine.running, running.step == 0 else { return }
+        guard let running = node.machine.runningRollout, running.startedStepCount == 0 else { return }
         (node.status.validatedRolloutID, node.status.errors) = (running.id, [])
         if case .isInvalid(node.status.host) = harms[running.revision.hash] {
             node.status.errors = ["site.yaml:3: error"]
@@ -155,13 +155,13 @@ struct RolloutSimulation {
     private mutating func exchange(at name: String) {
         let (all, now) = (reached(from: name), now(at: name))
         let living = Dictionary(uniqueKeysWithValues: all.map { ($0, $0) })
-        guard nodes[name]?.machine.leads(as: name, among: living, now: now) == true else {
+        guard nodes[name]?.machine.shouldLead(as: name, among: living, now: now) == true else {
             nodes[name]?.machine.becomeFollower()
             if seconds.isMultiple(of: 3), let other = all.randomElement(using: &random) { _ = ask([other], by: name) }
             return
         }
         let statuses = ask(all, by: name, isLeading: true)
-        nodes[name]?.machine.lead(statuses, living: living, now: now, clock: now)
+        nodes[name]?.machine.advance(statuses, living: living, now: now, clock: now)
     }
 
     private mutating func ask(_ others: [String], by name: String, isLeading: Bool = false) -> [String:

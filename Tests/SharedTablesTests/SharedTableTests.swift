@@ -84,7 +84,7 @@ import Testing
         for number in 1...5_000 { table.update(key(number)) { _ in entry(end: UInt64(number)) } }
         #expect((400...640).contains(records(of: table).count))
         #expect(table[key(0)] != nil && table[key(1)] == nil && table[key(5_000)] != nil)
-        table.sweep(now: 1_000)
+        table.removeExpired(now: 1_000)
         #expect(records(of: table).isEmpty)
     }
 
@@ -92,7 +92,7 @@ import Testing
     func file() {
         let source = table()
         var full = entry()
-        (full.content, full.number, full.isEvictedLast) = ([0, 255], 7, true)
+        (full.content, full.inlineValue, full.isEvictedLast) = ([0, 255], 7, true)
         for number in 0..<100 { source.update(key(number)) { _ in full } }
         let (bytes, target) = (source.fileBytes, table(seed: 2))
         #expect(target.read(file: bytes, now: 0) && records(of: target) == records(of: source))

@@ -23,7 +23,7 @@ struct ClockTests {
         // Both clocks at the time of the query, one second after a local step was recorded.
         let own: UInt64 = 1_700_000_002_500
         let member = UInt64(Int64(own) + ahead)
-        let question = StatisticsQuery(.timeSeries, after: TrafficHistory.lastStep(at: own) - 10, clock: own)
+        let question = StatisticsQuery(.timeSeries, after: TrafficHistory.lastStep(at: own) - 10, requesterTime: own)
         let read = try #require(Packer.value(StatisticsQuery.self, in: Packer.bytes(question)))
         let shift = read.stepsAhead(of: member)
         let points =

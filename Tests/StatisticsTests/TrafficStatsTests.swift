@@ -35,9 +35,9 @@ struct TrafficStatsTests {
 
     @Test("quantiles are capped at the last bound and nil without requests")
     func ends() {
-        var durations = [UInt64](repeating: 0, count: TrafficStats.bounds.count + 1)
+        var durations = [UInt64](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
         #expect(TrafficStats(requests: 5, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == nil)
-        durations[TrafficStats.bounds.count] = 1
+        durations[TrafficStats.durationBucketBounds.count] = 1
         #expect(TrafficStats(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == 60)
     }
 }

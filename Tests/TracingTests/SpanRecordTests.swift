@@ -41,7 +41,11 @@ import Testing
 
     /// Records a span and returns its decoded message.
     private func span(of parent: TraceContext?, _ fill: (inout SpanRecord) -> Void) -> Message {
-        let context = SpanSampler(share: SpanSampler.rateScale).begin(parent: parent, forced: nil, random: (4, 5, 6))
+        let context = SpanSampler(share: SpanSampler.rateScale).makeContext(
+            parent: parent,
+            forced: nil,
+            random: (4, 5, 6)
+        )
         var record = Array("a=b".utf8).withUnsafeBytes { state in
             SpanRecord(context, parent: parent, state: parent == nil ? nil : state)
         }
@@ -84,13 +88,13 @@ import Testing
     @Test func a_long_state_keeps_whole_members() {
         let members = (0..<20).map { "v\($0)=" + String(repeating: "x", count: 250) }
         let kept = Array(members.joined(separator: ",").utf8).withUnsafeBytes {
-            String(decoding: SpanSanitizer.members(of: $0), as: UTF8.self)
+            String(decoding: SpanSanitizer.truncatedTraceState(of: $0), as: UTF8.self)
         }
         #expect(kept == members.prefix(16).joined(separator: ","))
     }
 
     @Test func an_unsampled_span_records_nothing() {
-        let context = SpanSampler(share: 0).begin(parent: nil, forced: nil, random: (4, 5, 6))
+        let context = SpanSampler(share: 0).makeContext(parent: nil, forced: nil, random: (4, 5, 6))
         var record = SpanRecord(context, parent: nil)
         record.add("a", "b")
         record.add("a", 1)
@@ -103,7 +107,7 @@ import Testing
     @Test func an_export_request_has_the_resource_and_all_spans() {
         var batch = SpanBatch()
         for number in 1...300 {
-            let context = SpanSampler(share: SpanSampler.rateScale).begin(
+            let context = SpanSampler(share: SpanSampler.rateScale).makeContext(
                 parent: nil,
                 forced: nil,
                 random: (UInt64(number), 5, 6)

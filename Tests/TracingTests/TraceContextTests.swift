@@ -46,7 +46,8 @@ import Testing
         func share(_ millionths: Int) -> Double {
             let sampler = SpanSampler(share: millionths)
             let sampled = (0..<20_000).count { _ in
-                sampler.begin(parent: nil, forced: nil, random: (random.next(), random.next(), random.next())).isSampled
+                sampler.makeContext(parent: nil, forced: nil, random: (random.next(), random.next(), random.next()))
+                    .isSampled
             }
             return Double(sampled) / 20_000
         }
@@ -56,20 +57,20 @@ import Testing
 
     @Test func rates_of_zero_and_one_are_exact() {
         let all = SpanSampler(share: SpanSampler.rateScale)
-        #expect(all.begin(parent: nil, forced: nil, random: (1, 0, 0)).isSampled)
+        #expect(all.makeContext(parent: nil, forced: nil, random: (1, 0, 0)).isSampled)
         let none = SpanSampler(share: 0)
-        #expect(!none.begin(parent: nil, forced: nil, random: (1, 0, .max)).isSampled)
+        #expect(!none.makeContext(parent: nil, forced: nil, random: (1, 0, .max)).isSampled)
     }
 
     @Test func a_forced_decision_beats_the_parent_which_beats_the_rate() throws {
         let parent = try #require(self.read(Self.valid))
         let none = SpanSampler(share: 0)
-        let span = none.begin(parent: parent, forced: nil, random: (7, 8, 9))
+        let span = none.makeContext(parent: parent, forced: nil, random: (7, 8, 9))
         #expect(span.isSampled && span.trace == parent.trace && span.spanIDHex == "0000000000000007")
-        #expect(!none.begin(parent: parent, forced: false, random: (7, 8, 9)).isSampled)
-        #expect(none.begin(parent: nil, forced: true, random: (7, 8, 9)).isSampled)
+        #expect(!none.makeContext(parent: parent, forced: false, random: (7, 8, 9)).isSampled)
+        #expect(none.makeContext(parent: nil, forced: true, random: (7, 8, 9)).isSampled)
         // Zero is not a valid ID.
-        let zero = none.begin(parent: nil, forced: nil, random: (0, 0, 0))
+        let zero = none.makeContext(parent: nil, forced: nil, random: (0, 0, 0))
         #expect(self.read(self.written(zero)) == zero)
     }
 }

@@ -56,7 +56,7 @@ struct DrainMonitorTests {
         #expect(wait.observe(idle, unreachable: suspected, now: .seconds(1)) == .waiting(inFlight: 0))
         #expect(wait.observe(idle, unreachable: suspected, now: .seconds(5)) == .waiting(inFlight: 0))
         #expect(wait.observe(idle, unreachable: gone, now: .seconds(6)) == .waiting(inFlight: 0))
-        #expect(wait.observe(idle, unreachable: gone, now: .seconds(7)) == .unreachable(gone.failure ?? ""))
+        #expect(wait.observe(idle, unreachable: gone, now: .seconds(7)) == .unreachable(gone.drainFailureReason ?? ""))
         // The member returns, and has yet to learn of the drain.
         #expect(wait.observe(idle, unreachable: whole, now: .seconds(8)) == .waiting(inFlight: 0))
         #expect(wait.observe(idle, unreachable: whole, now: .seconds(10)) == .waiting(inFlight: 0))

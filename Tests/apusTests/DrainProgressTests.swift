@@ -9,7 +9,7 @@ struct DrainProgressTests {
         var backend = BackendReport()
         (backend.inFlight, backend.keepsSessions) = (.init(local: 1, cluster: inFlight), keepsSessions)
         backend.sessionsEnd = end
-        return DrainProgress(backend, sessions: sessions).text(now: 1_000_000)
+        return DrainProgress(backend, sessions: sessions).statusLine(now: 1_000_000)
     }
 
     @Test("the message has the count and the deadline")

@@ -14,15 +14,17 @@ struct LineParsingFuzzTests {
         try await checkProperty(1_000) { maker in
             var report = DemoBackendReport()
             (report.requests, report.failures) = (maker.below(1 << 40), maker.below(9))
-            report.samples = (0..<maker.below(4)).map { .init(moment: $0, inFlight: maker.below(99)) }
+            report.samples = (0..<maker.below(4)).map { .init(tick: $0, inFlight: maker.below(99)) }
             try #require(DemoBackendReport(line: report.line) == report)
             var load = LoadResults()
-            (load.broken, load.p99, load.responsesByNode) = (maker.below(9), maker.below(1 << 40), [maker.below(9)])
+            (load.noResponseCount, load.p99, load.responsesByNode) = (
+                maker.below(9), maker.below(1 << 40), [maker.below(9)]
+            )
             try #require(LoadResults(line: load.line) == load)
             let orders = [
                 LoadGeneratorCommand.ports([1 + maker.below(65_535)]), .kill(maker.below(9)), .restarted(1, port: 80),
                 .rate(9),
-                .window, .end,
+                .startWindow, .end,
             ]
             let order = maker.element(orders)
             try #require(LoadGeneratorCommand(line: order.line) == order)

@@ -41,7 +41,7 @@ struct TopViewTests {
         (overview.node, overview.members) = ("lb-1", members)
         if !members.isEmpty {
             overview.cluster = ClusterStatus(name: "blue", keyID: "1f2e", insecure: false, joined: true)
-            overview.unresponsive = ["lb-2"]
+            overview.unresponsiveMembers = ["lb-2"]
         }
         (overview.report.traffic, overview.report.pools) = (traffic, [pool])
         return overview

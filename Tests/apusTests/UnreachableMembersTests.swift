@@ -23,7 +23,7 @@ extension MemberReport {
             epoch: 1,
             inFlight: 0,
             ageSeconds: age,
-            goneSeconds: gone,
+            secondsSinceDeparture: gone,
             tcpOnly: isTCPOnly,
             isLocal: isOwn
         )
@@ -41,9 +41,9 @@ extension StatusReport {
             readiness: ReadinessReport(checks: [:]),
             uptimeSeconds: uptime,
             inFlight: 0,
-            members: 1,
+            memberCount: 1,
             cluster: hasCluster
-                ? ClusterStatus(name: "c", keyID: nil, insecure: true, joined: true, cutOff: cutOff) : nil,
+                ? ClusterStatus(name: "c", keyID: nil, insecure: true, joined: true, isIsolated: cutOff) : nil,
             listeners: []
         )
     }
@@ -59,7 +59,7 @@ struct UnreachableMembersTests {
             UnreachableMembers([own, .fixture("b"), .fixture("c", .left, gone: 3)], .fixture()),
             UnreachableMembers([own], .fixture(hasCluster: false)), UnreachableMembers([own], .fixture(cutOff: nil)),
         ] {
-            #expect(unreachable.warnings == [] && unreachable.failure == nil && unreachable.suspected == [])
+            #expect(unreachable.warnings == [] && unreachable.drainFailureReason == nil && unreachable.suspected == [])
         }
     }
 
@@ -71,7 +71,10 @@ struct UnreachableMembersTests {
         )
         let recent = "b, unreachable for 9m 59s"
         let remedy = "It will sync when it returns; if it is gone for good: apus members forget b"
-        #expect(unreachable.failure == "could not reach \(recent), which may still be sending requests. \(remedy)")
+        #expect(
+            unreachable.drainFailureReason
+                == "could not reach \(recent), which may still be sending requests. \(remedy)"
+        )
         #expect(unreachable.warnings.first == "not notified: \(recent). \(remedy)")
         #expect(unreachable.presumedGoneWarnings == Array(unreachable.warnings.dropFirst()))
         #expect(
@@ -80,13 +83,14 @@ struct UnreachableMembersTests {
             )
                 == true
         )
-        #expect(UnreachableMembers([own, .fixture("c", .dead, gone: 600)], .fixture()).failure == nil)
+        #expect(UnreachableMembers([own, .fixture("c", .dead, gone: 600)], .fixture()).drainFailureReason == nil)
     }
 
     @Test("with an older release, the age of the last report is used")
     func older() {
         #expect(
-            UnreachableMembers([own, .fixture("b", .dead, age: 20)], .fixture(cutOff: nil)).recent.map(\.name) == ["b"]
+            UnreachableMembers([own, .fixture("b", .dead, age: 20)], .fixture(cutOff: nil)).recentlyLost.map(\.name)
+                == ["b"]
         )
         #expect(
             UnreachableMembers([own, .fixture("b", .dead, age: 900)], .fixture(cutOff: nil)).presumedGone.map(\.name)
@@ -104,14 +108,14 @@ struct UnreachableMembersTests {
     @Test("an isolated node reports that no member was notified")
     func isolated() {
         let alone = UnreachableMembers([own], .fixture(cutOff: true, uptime: 30))
-        #expect(alone.failure?.contains("the other members in cluster.join, unreachable for 30s") == true)
+        #expect(alone.drainFailureReason?.contains("the other members in cluster.join, unreachable for 30s") == true)
         #expect(
             UnreachableMembers([own, .fixture("b", .left, gone: 9)], .fixture(cutOff: true, uptime: 30)).warnings == []
         )
         let longAlone = UnreachableMembers([own], .fixture(cutOff: true, uptime: 700))
-        #expect(longAlone.failure == nil && longAlone.warnings.count == 1)
+        #expect(longAlone.drainFailureReason == nil && longAlone.warnings.count == 1)
         let nameless = UnreachableMembers([.fixture("a"), .fixture("b")], .fixture())
-        #expect(nameless.failure?.contains("has a name conflict") == true && nameless.warnings.count == 1)
+        #expect(nameless.drainFailureReason?.contains("has a name conflict") == true && nameless.warnings.count == 1)
     }
 
     @Test("a member silent since the override is suspected")

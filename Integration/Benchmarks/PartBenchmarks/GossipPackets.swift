@@ -39,8 +39,8 @@ private func samplePackets(_ part: LoadMessage) throws -> (PacketSealer, PacketO
     }
     let (sender, receiver) = (MemberIdentity(name: "lb-1", epoch: 1_000), MemberIdentity(name: "lb-2", epoch: 2_000))
     return (
-        PacketSealer(own: sender, cluster: "blue", security: .sealed(ring), transferMax: 65_536),
-        PacketOpener(own: receiver, cluster: "blue", security: .sealed(ring), transferMax: 65_536),
+        PacketSealer(own: sender, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
+        PacketOpener(own: receiver, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
         writer.bytes
     )
 }

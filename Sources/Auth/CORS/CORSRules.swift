@@ -62,7 +62,7 @@ package struct CORSRules: Sendable, Equatable {
     ///   - method: Its `Access-Control-Request-Method`.
     ///   - names: Its `Access-Control-Request-Headers`, if any.
     /// - Returns: The headers. If they do not allow the request, the browser does not send it.
-    package func preflight(from origin: [UInt8], for method: [UInt8], with names: [UInt8]?) -> [Line] {
+    package func preflightHeaders(from origin: [UInt8], for method: [UInt8], with names: [UInt8]?) -> [Line] {
         var lines = allowOriginHeaders(for: origin)
         if !lines.isEmpty {
             let wanted = String(decoding: method, as: UTF8.self)

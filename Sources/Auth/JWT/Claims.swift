@@ -6,7 +6,7 @@ package struct Claims: Sendable, Equatable {
     /// The maximum size of a claim header.
     ///
     /// Servers allow 8 KiB per line, and some only that much for the whole head.
-    static let headerSizeMax = 4_096
+    static let maxHeaderSize = 4_096
 
     var values: [String: JWTValue]
 
@@ -40,7 +40,7 @@ package struct Claims: Sendable, Equatable {
     }
 
     /// The user's display name; empty if no claim provides one.
-    package var name: String {
+    package var displayName: String {
         ["email", "preferred_username", "sub"].lazy.compactMap { self[$0]?.headerValue }.first ?? ""
     }
 
@@ -88,16 +88,16 @@ package struct Claims: Sendable, Equatable {
             if header.value == "email", isUnverified { return nil }
             guard case .list(let list)? = self[header.value] else {
                 return self[header.value]?.headerValue.flatMap {
-                    $0.utf8.count <= Self.headerSizeMax ? (header.name, Array($0.utf8)) : nil
+                    $0.utf8.count <= Self.maxHeaderSize ? (header.name, Array($0.utf8)) : nil
                 }
             }
             // Escape commas so that a group named `a,admins` is not read as two.
             let texts = list.compactMap { $0.headerValue?.replacing(",", with: "%2C") }
-            let isLong = texts.reduce(0) { $0 + $1.utf8.count + 1 } > Self.headerSizeMax
+            let isLong = texts.reduce(0) { $0 + $1.utf8.count + 1 } > Self.maxHeaderSize
             var value: [UInt8] = []
             let ordered = isLong ? texts.filter(named.contains) + texts.filter { !named.contains($0) } : texts
             for text in ordered
-            where value.count + text.utf8.count < Self.headerSizeMax {
+            where value.count + text.utf8.count < Self.maxHeaderSize {
                 value += (value.isEmpty ? text : "," + text).utf8
             }
             return (header.name, value)

@@ -14,7 +14,7 @@ package struct JWKSet: Sendable, Equatable {
     struct Key: Sendable, Equatable {
         let key: VerifyingKey
         /// The key ID (`kid`), if any.
-        let name: String?
+        let keyID: String?
         /// The only algorithm allowed with this key; nil allows all that suit its type.
         let algorithm: SignatureAlgorithm?
     }
@@ -50,7 +50,7 @@ package struct JWKSet: Sendable, Equatable {
         let known = algorithm.flatMap(SignatureAlgorithm.init)
         // A key for an unsupported algorithm must not be used with another one.
         guard algorithm == nil || known != nil else { return nil }
-        return Key(key: key, name: object["kid"]?.string, algorithm: known)
+        return Key(key: key, keyID: object["kid"]?.string, algorithm: known)
     }
 
     private static func key(_ object: [String: JWTValue]) -> VerifyingKey? {
@@ -63,7 +63,7 @@ package struct JWKSet: Sendable, Equatable {
             return .rsa(modulus: modulus, exponent: exponent)
         case "EC":
             guard let curve = object["crv"]?.string.flatMap(VerifyingKey.Curve.init), let x = bytes("x"),
-                let y = bytes("y"), x.count == curve.size, y.count == curve.size
+                let y = bytes("y"), x.count == curve.coordinateSize, y.count == curve.coordinateSize
             else { return nil }
             return .curve(curve, point: x + y)
         case "OKP" where object["crv"]?.string == "Ed25519": return bytes("x").map(VerifyingKey.ed25519)

@@ -69,7 +69,8 @@ package struct VerifiedJWT: Sendable, Equatable {
     package init(_ text: [UInt8], keys: JWKSet, rules: JWTValidationRules, now: Int) throws(JWTError) {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
-            JSONLimits.allow(headerJSON, valueLimit: Self.headerValueLimit), let head = JWTValue.object(headerJSON),
+            JSONLimits.isWithinLimits(headerJSON, valueLimit: Self.headerValueLimit),
+            let head = JWTValue.object(headerJSON),
             let payload = Base64.decode(Array(parts[1]), as: .url),
             let signature = Base64.decode(Array(parts[2]), as: .url),
             // Extensions that a recipient must understand (RFC 7515 section 4.1.11); none is supported.
@@ -77,7 +78,7 @@ package struct VerifiedJWT: Sendable, Equatable {
         else { throw .malformed }
         guard let algorithm = head["alg"]?.string.flatMap(SignatureAlgorithm.init) else { throw .unsupportedAlgorithm }
         let name = head["kid"]?.string
-        let candidates = keys.keys.filter { name == nil || $0.name == nil || $0.name == name }
+        let candidates = keys.keys.filter { name == nil || $0.keyID == nil || $0.keyID == name }
         guard !candidates.isEmpty else { throw .unknownKey }
         let signed = Array(text.prefix(parts[0].count + 1 + parts[1].count))
         let isSigned = candidates.contains { candidate in
@@ -107,7 +108,7 @@ package struct VerifiedJWT: Sendable, Equatable {
     package func claim(_ path: String) -> JWTValue? { claims[path] }
 
     /// The bearer token in an Authorization header value; nil for another scheme.
-    package static func bearer(authorization value: some Collection<UInt8>) -> [UInt8]? {
+    package static func bearerToken(authorization value: some Collection<UInt8>) -> [UInt8]? {
         AuthorizationScheme.credentials(of: value, scheme: "bearer")
     }
 }

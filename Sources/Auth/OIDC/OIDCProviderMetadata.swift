@@ -84,7 +84,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
 
     /// The authorization URL to which the user is redirected.
     package func loginURL(_ attempt: OIDCLoginAttempt, state: String, callback: String) -> String {
-        let challenge = Base64.text(of: SHA256.hash(Array(attempt.verifier.utf8)), as: .url)
+        let challenge = Base64.text(of: SHA256.hash(Array(attempt.codeVerifier.utf8)), as: .url)
         return Self.url(
             authorizationEndpoint,
             [
@@ -112,7 +112,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
     // MARK: Back channel
 
     /// The headers and body of a POST with client authentication.
-    package func request(_ pairs: Pairs) -> (fields: Pairs, body: [UInt8]) {
+    package func authenticatedRequest(_ pairs: Pairs) -> (fields: Pairs, body: [UInt8]) {
         var (headers, pairs): (Pairs, Pairs) = (
             [("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json")], pairs
         )
@@ -123,7 +123,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
         } else {
             pairs += [("client_id", client.id)] + (client.secret.map { [("client_secret", $0)] } ?? [])
         }
-        return (headers, Array(Self.form(pairs).utf8))
+        return (headers, Array(Self.formEncoded(pairs).utf8))
     }
 
     /// A fallback for when the provider rejects the secret in the body; nil if there is no alternative.
@@ -135,12 +135,12 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
     }
 
     private static func url(_ endpoint: String, _ pairs: Pairs) -> String {
-        endpoint + (endpoint.contains("?") ? "&" : "?") + form(pairs)
+        endpoint + (endpoint.contains("?") ? "&" : "?") + formEncoded(pairs)
     }
 
-    private static func form(_ pairs: Pairs) -> String {
+    private static func formEncoded(_ pairs: Pairs) -> String {
         pairs.map { "\($0.name)=\(escaped($0.value))" }.joined(separator: "&")
     }
 
-    private static func escaped(_ text: String) -> String { PercentEncoding.escaped(text.utf8) }
+    private static func escaped(_ text: String) -> String { PercentEncoding.encodeURLComponent(text.utf8) }
 }

@@ -94,17 +94,17 @@ package struct OIDCLoginAttempt: Packable, Sendable, Equatable {
         (secret, startedAt, self.target) = (random.bytes(32), now, target)
     }
 
-    private func derived(_ purpose: String) -> [UInt8] {
+    private func deriveSecret(_ purpose: String) -> [UInt8] {
         HMACSHA256(key: SymmetricKey(data: secret)).authenticationCode(of: Array(purpose.utf8))
     }
 
     /// The PKCE code verifier (RFC 7636).
-    package var verifier: String { Base64.text(of: derived("verifier"), as: .url) }
-    package var nonce: String { OIDCSession(self, end: 0).nonce }
+    package var codeVerifier: String { Base64.text(of: deriveSecret("verifier"), as: .url) }
+    package var nonce: String { OIDCSession(self, expiresAt: 0).nonce }
 
     /// The ID of the resulting session.
-    package var id: (high: UInt64, low: UInt64) {
-        let bytes = derived("session")
+    package var sessionID: (high: UInt64, low: UInt64) {
+        let bytes = deriveSecret("session")
         return (bytes[..<8].reduce(0) { $0 << 8 | UInt64($1) }, bytes[8..<16].reduce(0) { $0 << 8 | UInt64($1) })
     }
 

@@ -5,11 +5,11 @@ package import Statistics
 
 /// The tokens issued for an authorization code or refresh token.
 package struct OIDCTokenResponse: Sendable, Equatable {
-    package let id: String?
-    package let access: String?
-    let refresh: String?
+    package let idToken: String?
+    package let accessToken: String?
+    let refreshToken: String?
     /// The `expires_in` value in seconds, if present.
-    let lifetime: Double?
+    let expiresIn: Double?
 
     /// Parses a token endpoint response.
     package init(status: Int, body: [UInt8]) throws(OIDCError) {
@@ -30,8 +30,10 @@ package struct OIDCTokenResponse: Sendable, Equatable {
         }
         // A token of an unknown type must not be used (RFC 6749 section 7.1).
         let isBearer = (token("token_type") ?? "bearer").lowercased() == "bearer"
-        (id, access, refresh) = (token("id_token"), isBearer ? token("access_token") : nil, token("refresh_token"))
-        lifetime = response["expires_in"].flatMap { $0.number ?? $0.string.flatMap(Double.init) }.flatMap {
+        (idToken, accessToken, refreshToken) = (
+            token("id_token"), isBearer ? token("access_token") : nil, token("refresh_token")
+        )
+        expiresIn = response["expires_in"].flatMap { $0.number ?? $0.string.flatMap(Double.init) }.flatMap {
             $0 > 0 ? $0 : nil
         }
     }
@@ -49,11 +51,11 @@ package struct OIDCTokenResponse: Sendable, Equatable {
         throws(OIDCError)
         -> Claims
     {
-        guard let id else { throw .rejected("the provider has sent no ID token") }
+        guard let idToken else { throw .rejected("the provider has sent no ID token") }
         let claims: Claims
         do throws(JWTError) {
             let rules = JWTValidationRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
-            claims = try VerifiedJWT(Array(id.utf8), keys: keys, rules: rules, now: now).claims
+            claims = try VerifiedJWT(Array(idToken.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
             // A provider may sign with a new key before all its servers publish it.
             throw error == .unknownKey ? .unavailable(error.message) : .rejected(error.message)
@@ -82,16 +84,16 @@ package struct OIDCSession: Packable, Sendable {
     /// The maximum cookie value size.
     ///
     /// Browsers allow 4,096 bytes including the name.
-    package static let cookieSizeMax = 3_800
+    package static let maxCookieSize = 3_800
     /// The maximum size of a session stored in the cluster.
-    package static let sizeMax = 256 << 10
+    package static let maxSize = 256 << 10
     /// The claims that describe the token rather than the user.
     private static let tokenClaims = ["aud", "azp", "exp", "iat", "nbf", "nonce", "at_hash", "c_hash", "jti", "typ"]
 
     package private(set) var id: (high: UInt64, low: UInt64) = (0, 0)
     /// Incremented on each refresh.
     package private(set) var revision: UInt32 = 0
-    package private(set) var end: UInt64 = 0
+    package private(set) var expiresAt: UInt64 = 0
     /// After `due`, a request triggers a refresh.
     ///
     /// After `late`, it also waits for the result.
@@ -104,7 +106,9 @@ package struct OIDCSession: Packable, Sendable {
     package init() {}
 
     /// A session without tokens yet.
-    package init(_ attempt: OIDCLoginAttempt, end: UInt64) { (id, self.end) = (attempt.id, end) }
+    package init(_ attempt: OIDCLoginAttempt, expiresAt: UInt64) {
+        (id, self.expiresAt) = (attempt.sessionID, expiresAt)
+    }
 
     /// The `nonce` of the login that created the session.
     package var nonce: String { Base64.text(of: SHA256.hash(Array("\(id.high) \(id.low)".utf8)), as: .url) }
@@ -122,9 +126,9 @@ package struct OIDCSession: Packable, Sendable {
             claims = new.json
         }
         (revision, refreshToken, idToken) = (
-            revision + 1, tokens.refresh ?? refreshToken, new == nil ? idToken : tokens.id ?? idToken
+            revision + 1, tokens.refreshToken ?? refreshToken, new == nil ? idToken : tokens.idToken ?? idToken
         )
-        let seconds = [tokens.lifetime, expiry].compactMap(\.self).min() ?? 300
+        let seconds = [tokens.expiresIn, expiry].compactMap(\.self).min() ?? 300
         let lifetime = UInt64(min(max(seconds, 2), 86_400) * 1_000)
         if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }
     }
@@ -142,7 +146,7 @@ package struct OIDCSession: Packable, Sendable {
         packer.number(&id.high)
         packer.number(&id.low)
         packer.number(&revision)
-        packer.number(&end)
+        packer.number(&expiresAt)
         packer.number(&refreshTimes.due)
         packer.number(&refreshTimes.late)
         packer.data(&claims)

@@ -7,7 +7,7 @@ import HTTPWire
 package struct PasswordHash: Sendable, Hashable {
     private enum Kind: Hashable {
         /// A crypt(3) hash: bcrypt, SHA-512, SHA-256, yescrypt, scrypt, MD5 or DES.
-        case system
+        case crypt
         /// `$apr1$`, Apache's own form of MD5.
         case apache
         /// LDAP's `{SHA}` and `{SSHA}`.
@@ -38,7 +38,7 @@ package struct PasswordHash: Sendable, Hashable {
             )
         }
         if text.hasPrefix(ApacheMD5Hash.magic) { return ApacheMD5Hash.isWellFormed(text) ? .apache : nil }
-        return isCompleteCryptHash(text) ? .system : nil
+        return isCompleteCryptHash(text) ? .crypt : nil
     }
 
     /// Whether `text` is a complete crypt(3) hash.
@@ -63,7 +63,7 @@ package struct PasswordHash: Sendable, Hashable {
         // C functions would truncate the password at a NUL.
         guard !password.contains(0) else { return false }
         switch kind {
-        case .system: return constantTimeEqual(Self.systemHash(password, setting: text), Array(text.utf8))
+        case .crypt: return constantTimeEqual(Self.cryptHash(password, setting: text), Array(text.utf8))
         case .apache: return constantTimeEqual(ApacheMD5Hash.make(password, as: text), Array(text.utf8))
         case .ldapSHA(let digest, let salt): return constantTimeEqual(SHA1.hash(password + salt), digest)
         case .plain:
@@ -91,11 +91,11 @@ package struct PasswordHash: Sendable, Hashable {
         guard crypt_gensalt_rn("$2y$", UInt(cost), bytes, CInt(bytes.count), &setting, CInt(setting.count)) != nil
         else { return nil }
         let text = String(decoding: setting.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
-        return PasswordHash(String(decoding: systemHash(password, setting: text), as: UTF8.self))
+        return PasswordHash(String(decoding: cryptHash(password, setting: text), as: UTF8.self))
     }
 
     /// The hash that crypt(3) computes; empty when it fails.
-    private static func systemHash(_ password: [UInt8], setting: String) -> [UInt8] {
+    private static func cryptHash(_ password: [UInt8], setting: String) -> [UInt8] {
         var phrase = password.map { CChar(truncatingIfNeeded: $0) } + [0]
         var hash = [CChar](repeating: 0, count: 384)
         let length = apus_crypt(phrase, setting, &hash, CInt(hash.count))

@@ -14,7 +14,7 @@ enum CheckConnection {
         }
     }
 
-    func sendHeader(_ version: ProxyProtocolHeader.Version) {
+    func sendProxyHeader(_ version: ProxyProtocolHeader.Version) {
         switch self {
         case .socket(let connection): connection.send(ProxyHeaderSender.localHeader(version, on: connection))
         case .channel(let channel):

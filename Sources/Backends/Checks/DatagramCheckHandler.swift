@@ -8,14 +8,14 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
     /// The maximum UDP payload size in bytes.
-    private static let responseMax = 65_507
+    private static let maxResponse = 65_507
 
     private let expected: [UInt8]
-    private var ended: ((Bool?) -> Void)?
+    private var onCompletion: ((Bool?) -> Void)?
 
-    private init(expecting bytes: [UInt8], ended: @escaping (Bool?) -> Void) {
+    private init(expecting bytes: [UInt8], onCompletion: @escaping (Bool?) -> Void) {
         self.expected = bytes
-        self.ended = ended
+        self.onCompletion = onCompletion
     }
 
     /// Opens a UDP socket for one check.
@@ -25,11 +25,11 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         to address: SocketAddress,
         on eventLoop: any EventLoop,
         expecting bytes: [UInt8],
-        ended: @escaping (Bool?) -> Void
+        onCompletion: @escaping (Bool?) -> Void
     ) -> EventLoopFuture<any Channel> {
-        let handler = DatagramCheckHandler(expecting: bytes, ended: ended)
+        let handler = DatagramCheckHandler(expecting: bytes, onCompletion: onCompletion)
         return DatagramBootstrap(group: eventLoop)
-            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.responseMax))
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.maxResponse))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(handler) }
             }
@@ -38,20 +38,20 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let response = self.unwrapInboundIn(data).data
-        self.end(response.withUnsafeReadableBytes { $0.contains(self.expected) })
+        self.complete(response.withUnsafeReadableBytes { $0.contains(self.expected) })
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         // Nothing listens at the address (ICMP).
-        self.end(nil)
+        self.complete(nil)
         context.close(promise: nil)
     }
 
-    func channelInactive(context: ChannelHandlerContext) { self.end(nil) }
+    func channelInactive(context: ChannelHandlerContext) { self.complete(nil) }
 
-    private func end(_ isExpected: Bool?) {
-        let ended = self.ended
-        self.ended = nil
-        ended?(isExpected)
+    private func complete(_ isExpected: Bool?) {
+        let onCompletion = self.onCompletion
+        self.onCompletion = nil
+        onCompletion?(isExpected)
     }
 }

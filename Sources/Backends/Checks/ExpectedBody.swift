@@ -5,7 +5,7 @@ import Routing
 /// The content that a healthy backend's response body must contain.
 struct ExpectedBody: Sendable {
     /// The maximum number of body bytes searched.
-    static let sizeMax = 65_536
+    static let maxSize = 65_536
 
     private enum Content {
         case bytes([UInt8])

@@ -6,7 +6,7 @@ struct GRPCHealthCodec {
     /// The maximum message size in bytes.
     ///
     /// A message with a status needs two.
-    private static let messageMax = 1_024
+    private static let maxMessage = 1_024
 
     enum Outcome: Equatable {
         case serving
@@ -49,8 +49,8 @@ struct GRPCHealthCodec {
     /// Consumes response bytes and returns the outcome, or nil if more are needed.
     mutating func read(_ arrived: ByteBuffer) -> Outcome? {
         self.buffer.writeImmutableBuffer(arrived)
-        guard self.buffer.readableBytes <= Self.limits.headerSize + Self.messageMax else {
-            return .failed(Self.invalid)
+        guard self.buffer.readableBytes <= Self.limits.headerSize + Self.maxMessage else {
+            return .failed(Self.invalidResponseReason)
         }
         let parser = HeadParser()
         let buffer = self.buffer
@@ -60,7 +60,7 @@ struct GRPCHealthCodec {
                 let rest = UnsafeRawBufferPointer(rebasing: raw[start...])
                 switch parser.parseResponse(rest, limits: Self.limits, requestMethod: .post) {
                 case .incomplete: return nil
-                case .failed: return .failed(Self.invalid)
+                case .failed: return .failed(Self.invalidResponseReason)
                 case .complete(let length):
                     start += length
                     guard parser.response.status >= 200 else { continue }
@@ -78,7 +78,7 @@ struct GRPCHealthCodec {
     }
 
     /// The failure reason for a malformed gRPC response.
-    private static let invalid = "gRPC: invalid response"
+    private static let invalidResponseReason = "gRPC: invalid response"
 
     /// Records a `grpc-status` or `grpc-message` header or trailer.
     private mutating func recordHeader(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
@@ -111,10 +111,11 @@ struct GRPCHealthCodec {
                     )
                 }
                 count = size
-            case .replaced(let size, _), .repaired(let size, _), .drop(let size): count = size
+            case .nonCanonicalSizeLine(let size, _), .repaired(let size, _), .drop(let size): count = size
             case .end: return self.finalOutcome
-            case .needMore: return self.message.readableBytes > Self.messageMax ? .failed(Self.invalid) : nil
-            case .failed: return .failed(Self.invalid)
+            case .needMore:
+                return self.message.readableBytes > Self.maxMessage ? .failed(Self.invalidResponseReason) : nil
+            case .failed: return .failed(Self.invalidResponseReason)
             }
             rest = UnsafeRawBufferPointer(rebasing: rest[count...])
         }
@@ -124,12 +125,12 @@ struct GRPCHealthCodec {
     private var finalOutcome: Outcome {
         guard let status = self.status else { return .failed("gRPC: no status") }
         guard status == "0" else { return .failed("gRPC: status \(status)\(self.reason)") }
-        guard self.message.readableBytes <= Self.messageMax else { return .failed(Self.invalid) }
+        guard self.message.readableBytes <= Self.maxMessage else { return .failed(Self.invalidResponseReason) }
         switch self.servingStatus {
         case 1?: return .serving
         case 2?: return .failed("gRPC: not serving")
         case 3?: return .failed("gRPC: unknown service")
-        case nil: return .failed(Self.invalid)
+        case nil: return .failed(Self.invalidResponseReason)
         default: return .failed("gRPC: serving status unknown")
         }
     }

@@ -46,8 +46,8 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
     private func flushSession() {
         repeat {
             var bytes = ByteBuffer()
-            bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: TLSWriteQueue.sizeMax) {
-                self.session.produce(into: $0)
+            bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: TLSWriteQueue.maxSize) {
+                self.session.writeOutput(into: $0)
             }
             if bytes.readableBytes > 0 { self.context?.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil) }
         } while self.session.hasMoreOutput
@@ -75,7 +75,7 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
         }
         self.stream.inboundBytesConsumed()
         if let failure = self.stream.violation {
-            self.context?.fireErrorCaught(HealthCheckError(text: "malformed HTTP/2 response: \(failure.rule.rule)"))
+            self.context?.fireErrorCaught(HealthCheckError(text: "malformed HTTP/2 response: \(failure.rule.message)"))
         } else if news.contains(.closed) {
             self.context?.close(promise: nil)
         }

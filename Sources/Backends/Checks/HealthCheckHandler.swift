@@ -12,7 +12,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
 
     /// The maximum number of bytes searched for the expected text.
-    private static let textMax = 65_536
+    private static let maxSearchedBytes = 65_536
     /// The HTTP status reported when the expected text is found.
     static let textMatchStatus = 200
     /// The failure reason if a stream or datagram lacks the expected bytes.
@@ -58,10 +58,10 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     private func handle(_ outcome: HealthCheckResponseReader.Outcome) {
         switch outcome {
         case .incomplete: break
-        case .status(let status): self.end(status)
+        case .status(let status): self.complete(status)
         case .invalid(let failureReason):
             self.failureReason = self.failureReason ?? failureReason
-            self.end(nil)
+            self.complete(nil)
         }
     }
 
@@ -70,10 +70,10 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         let before = self.bytes.readableBytes
         self.bytes.writeImmutableBuffer(arrived)
         if self.bytes.withUnsafeReadableBytes({ $0.contains(text, from: before - text.count + 1) }) {
-            self.end(Self.textMatchStatus)
-        } else if self.bytes.readableBytes > Self.textMax {
+            self.complete(Self.textMatchStatus)
+        } else if self.bytes.readableBytes > Self.maxSearchedBytes {
             self.failureReason = Self.mismatchReason
-            self.end(nil)
+            self.complete(nil)
         }
     }
 
@@ -98,10 +98,10 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         case .text where self.bytes.readableBytes > 0: self.failureReason = self.failureReason ?? Self.mismatchReason
         default: break
         }
-        self.end(nil)
+        self.complete(nil)
     }
 
-    private func end(_ status: Int?) {
+    private func complete(_ status: Int?) {
         let ended = self.ended
         self.ended = nil
         ended?(status, self.failureReason)

@@ -28,7 +28,7 @@ struct HealthCheckResponseReader {
         self.expected = body.map { ($0.0, $0.statuses) }
         self.reader = BufferedResponseReader(
             isHeadRequest: isHeadRequest,
-            contentMax: ExpectedBody.sizeMax - 1,
+            maxContent: ExpectedBody.maxSize - 1,
             keepsHeaders: false
         )
     }
@@ -67,6 +67,6 @@ struct HealthCheckResponseReader {
     }
 
     private static func searchedPrefix(_ body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(rebasing: body.prefix(ExpectedBody.sizeMax))
+        UnsafeRawBufferPointer(rebasing: body.prefix(ExpectedBody.maxSize))
     }
 }

@@ -18,7 +18,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// A check started alone needs more than twice the CPU time of a batched one.
     private static let batchInterval: UInt64 = 40_000_000
     /// Checks with a shorter delay than this are not batched.
-    private static let shortestDelay = Duration.seconds(1)
+    private static let minBatchedDelay = Duration.seconds(1)
 
     let timers: TimerWheel
     let sockets: HealthCheckSockets
@@ -26,7 +26,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     ///
     /// A check that times out during a stall says nothing about its backend.
     private(set) var stallCount = 0
-    private var waiting = CircularBuffer<HealthChecker>()
+    private var queuedCheckers = CircularBuffer<HealthChecker>()
     /// When the first check of the current event loop iteration started, if any has.
     private var iterationStart: UInt64?
     private let eventLoop: any EventLoop
@@ -34,7 +34,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     private var retainedSelf: HealthCheckScheduler?
 
     /// Checks that are due and have not begun.
-    var waitingCount: Int { self.waiting.count }
+    var waitingCount: Int { self.queuedCheckers.count }
 
     init(eventLoop: any EventLoop) {
         self.eventLoop = eventLoop
@@ -44,14 +44,14 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
 
     /// Returns the time to add to `delay` to align a check with the next batch.
     static func batchingDelay(after delay: Duration, now: UInt64) -> Duration {
-        guard delay >= self.shortestDelay else { return .zero }
+        guard delay >= self.minBatchedDelay else { return .zero }
         return .nanoseconds(Int64(self.batchInterval - (now &+ delay.nanoseconds) % self.batchInterval))
     }
 
     /// Starts a check now, or queues it behind the checks already waiting.
     func begin(_ checker: HealthChecker) {
-        if self.waiting.isEmpty, self.hasTime { return checker.begin() }
-        self.waiting.append(checker)
+        if self.queuedCheckers.isEmpty, self.hasIterationBudget { return checker.begin() }
+        self.queuedCheckers.append(checker)
         if self.retainedSelf == nil { self.scheduleNextBatch() }
     }
 
@@ -60,8 +60,8 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
 
     override func deadlineReached(now: UInt64) {
         // Start at least one check, even if the budget is used up.
-        repeat { self.waiting.popFirst()?.begin() } while !self.waiting.isEmpty && self.hasTime
-        if self.waiting.isEmpty { self.retainedSelf = nil } else { self.scheduleNextBatch() }
+        repeat { self.queuedCheckers.popFirst()?.begin() } while !self.queuedCheckers.isEmpty && self.hasIterationBudget
+        if self.queuedCheckers.isEmpty { self.retainedSelf = nil } else { self.scheduleNextBatch() }
     }
 
     private func scheduleNextBatch() {
@@ -70,7 +70,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     }
 
     /// Whether more checks may start in this event loop iteration.
-    private var hasTime: Bool {
+    private var hasIterationBudget: Bool {
         let now = NIODeadline.now().uptimeNanoseconds
         if let iterationStart = self.iterationStart { return now &- iterationStart < Self.iterationBudget }
         self.iterationStart = now

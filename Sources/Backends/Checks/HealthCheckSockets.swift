@@ -16,7 +16,7 @@ final class HealthCheckSockets: @unchecked Sendable {
     /// The socket loop, created on first use.
     private var loop: SocketLoop?
     /// The number of open connections.
-    private var count = 0
+    private var openConnectionCount = 0
     private var isPollScheduled = false
     private var isPolling = false
 
@@ -37,9 +37,11 @@ final class HealthCheckSockets: @unchecked Sendable {
         guard let loop = self.loop ?? (try? SocketLoop.embedded()) else { return nil }
         self.loop = loop
         let connection = SocketConnection(to: address, on: loop)
-        connection.delegate = CheckConnectionDelegate(connection, handler, opened: opened) { self.count -= 1 }
+        connection.delegate = CheckConnectionDelegate(connection, handler, opened: opened) {
+            self.openConnectionCount -= 1
+        }
         connection.read()
-        self.count += 1
+        self.openConnectionCount += 1
         if !self.isPollScheduled { self.schedulePoll(after: Self.pollIntervals.busy) }
         return connection
     }
@@ -47,7 +49,7 @@ final class HealthCheckSockets: @unchecked Sendable {
     /// Handles pending socket events and returns whether there were any.
     @discardableResult
     func poll() -> Bool {
-        guard let loop = self.loop, self.count > 0, !self.isPolling else { return false }
+        guard let loop = self.loop, self.openConnectionCount > 0, !self.isPolling else { return false }
         self.isPolling = true
         defer { self.isPolling = false }
         return loop.pollOnce()
@@ -58,7 +60,9 @@ final class HealthCheckSockets: @unchecked Sendable {
         self.eventLoop.scheduleTask(in: delay) {
             let isBusy = self.poll()
             self.isPollScheduled = false
-            if self.count > 0 { self.schedulePoll(after: isBusy ? Self.pollIntervals.busy : Self.pollIntervals.idle) }
+            if self.openConnectionCount > 0 {
+                self.schedulePoll(after: isBusy ? Self.pollIntervals.busy : Self.pollIntervals.idle)
+            }
         }
     }
 }

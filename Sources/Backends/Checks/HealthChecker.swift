@@ -34,7 +34,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Whether the current check's timeout was restarted, because idle connections may have blocked the backend.
     private var isTimeoutExtended = false
     /// Consecutive checks that got a response only after idle connections were closed.
-    private var blockedCount = 0
+    private var consecutiveBlockedChecks = 0
     private var machine: HealthCheckStateMachine
     private var random: FastGenerator
     /// The deadline, in nanoseconds of the monotonic clock.
@@ -46,7 +46,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Retains the checker while it may have a deadline, because the timer wheel does not.
     private var retainedSelf: HealthChecker?
     private var connection: CheckConnection?
-    private var opening: CheckConnection?
+    private var pendingConnection: CheckConnection?
     /// The sequence number of the check in progress, or nil between checks.
     private var currentCheck: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
@@ -154,7 +154,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         case .conclude(let conclusion):
             self.recordBlocking(didRespond: conclusion.failure == nil)
             self.closeConnection()
-            self.scheduleNext(after: conclusion.nextAfter)
+            self.scheduleNext(after: conclusion.nextCheckDelay)
             self.report(conclusion)
         case .abandon:
             self.closeConnection()
@@ -212,7 +212,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             guard let self else { return }
             if self.currentCheck == check { self.failureReason = failureReason }
             if let status {
-                self.perform(self.machine.receivedResponse(check: check, status: status, using: &self.random))
+                self.perform(self.machine.receivedResponse(currentCheckID: check, status: status, using: &self.random))
             } else {
                 self.failed(check: check)
             }
@@ -222,14 +222,14 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         let host =
             isStream || tls == nil ? nil : self.probe.request?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
         let (isHTTP2, authority) = (self.isHTTP2 && !isStream, self.probe.isGRPC ? endpoint.hostHeader : nil)
-        if tls == nil, !isHTTP2, self.open(attempt, handler, check: check) { return }
+        if tls == nil, !isHTTP2, self.connectRawSocket(attempt, handler, check: check) { return }
         if tls != nil { handler.onHandshakeCompleted = { [weak self] in self?.connected(.channel($0), check: check) } }
         // The last address is timed out by the check's deadline, which accounts for process stalls.
         let timeout: TimeAmount = attempt.isLast ? .hours(24) : .nanoseconds(Int64(clamping: attempt.timeout))
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
             .channelInitializer { channel in
-                if self.currentCheck == check { self.opening = .channel(channel) }
+                if self.currentCheck == check { self.pendingConnection = .channel(channel) }
                 return channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
                     if tls != nil, let version { try pipeline.addHandler(ProxyHeaderSender(local: version)) }
@@ -251,7 +251,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             }
             .connect(to: attempt.address)
             .whenComplete { result in
-                if self.currentCheck == check { self.opening = nil }
+                if self.currentCheck == check { self.pendingConnection = nil }
                 switch result {
                 // With TLS a connection counts as established once the handshake is done.
                 case .success(let channel) where tls != nil: self.opened(channel, check: check)
@@ -265,17 +265,17 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Connects with a raw socket; returns false if a SwiftNIO channel is needed.
-    private func open(_ attempt: AddressFailover, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
+    private func connectRawSocket(_ attempt: AddressFailover, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
         // Every address but the last has a separate connect timeout, which needs a channel's timer.
         guard attempt.isLast else { return false }
         let connection = self.scheduler.sockets.connect(to: attempt.address, handler) { result in
-            if self.currentCheck == check { self.opening = nil }
+            if self.currentCheck == check { self.pendingConnection = nil }
             switch result {
             case .success(let connection): self.connected(.socket(connection), check: check)
             case .failure(let error): self.connectFailed(error, attempt, check: check)
             }
         }
-        self.opening = connection.map { .socket($0) }
+        self.pendingConnection = connection.map { .socket($0) }
         return connection != nil
     }
 
@@ -286,7 +286,9 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             guard let self else { return }
             if let isMatch {
                 if !isMatch, self.currentCheck == check { self.failureReason = HealthCheckHandler.mismatchReason }
-                self.perform(self.machine.receivedResponse(check: check, isExpected: isMatch, using: &self.random))
+                self.perform(
+                    self.machine.receivedResponse(currentCheckID: check, isExpected: isMatch, using: &self.random)
+                )
             } else if self.currentCheck == check {
                 self.connectFailed(IOError(errnoCode: ECONNREFUSED, reason: "recv"), attempt, check: check)
             }
@@ -304,7 +306,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     private func connected(_ connection: CheckConnection, check: UInt64) {
-        let action = self.machine.connected(check: check, using: &self.random)
+        let action = self.machine.connected(currentCheckID: check, using: &self.random)
         if case .none = action {
             // The check ended before its connection was established.
             connection.close()
@@ -312,7 +314,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
         self.connection = connection
         // With TLS the PROXY header was sent before the handshake.
-        if self.tls == nil, let version = self.sendProxy { connection.sendHeader(version) }
+        if self.tls == nil, let version = self.sendProxy { connection.sendProxyHeader(version) }
         self.perform(action)
     }
 
@@ -323,13 +325,13 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         case .next(let rest):
             self.connection?.close()
             self.connection = nil
-            self.machine.reconnecting(check: check)
+            self.machine.reconnecting(currentCheckID: check)
             self.connect(rest, check: check)
         // A node that has run out of descriptors would find all of its backends down.
         case .exhausted(let error as IOError)
         where IOError.exhaustionCodes.contains(error.errnoCode)
             && (error.errnoCode != EADDRNOTAVAIL || Self.hasSourceAddress(for: attempt.address)):
-            self.perform(self.machine.skipped(check: check, using: &self.random))
+            self.perform(self.machine.skipped(currentCheckID: check, using: &self.random))
         case .exhausted(ChannelError.connectTimeout):
             self.timedOut(check: check)
         case .exhausted(let error):
@@ -364,7 +366,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             self.failureReason = "connect timeout"
             self.backend.reportUnreachable()
         }
-        self.perform(self.machine.timedOut(check: check, using: &self.random))
+        self.perform(self.machine.timedOut(currentCheckID: check, using: &self.random))
     }
 
     // MARK: Backends that serve one connection at a time
@@ -382,18 +384,18 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Disables keep-alive if two consecutive checks got a response only after idle connections were closed.
     private func recordBlocking(didRespond: Bool) {
         guard self.closeIdleConnections != nil, didRespond else { return }
-        self.blockedCount = self.isTimeoutExtended ? self.blockedCount + 1 : 0
-        if self.blockedCount > 1 { self.backend.suspendKeepAlive() }
+        self.consecutiveBlockedChecks = self.isTimeoutExtended ? self.consecutiveBlockedChecks + 1 : 0
+        if self.consecutiveBlockedChecks > 1 { self.backend.suspendKeepAlive() }
     }
 
     private func failed(check: UInt64) {
-        self.perform(self.machine.failed(check: check, using: &self.random))
+        self.perform(self.machine.failed(currentCheckID: check, using: &self.random))
     }
 
     private func closeConnection() {
         self.currentCheck = nil
-        self.opening?.close()
-        self.opening = nil
+        self.pendingConnection?.close()
+        self.pendingConnection = nil
         self.connection?.close()
         self.connection = nil
     }

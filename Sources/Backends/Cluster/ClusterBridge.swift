@@ -26,21 +26,21 @@ package final class ClusterBridge: @unchecked Sendable {
     /// The interval between evaluations of request outcomes.
     private static let reviewInterval = Duration.milliseconds(250)
     /// The maximum number of rate limit buckets per report, which fills most of a packet.
-    private static let reportedBucketsMax = 64
+    private static let maxReportedBuckets = 64
     /// The maximum number of per-client connection counts reported to members.
-    private static let reportedClientsMax = 16_384
+    private static let maxReportedClients = 16_384
 
     private let siblingTable: NIOLockedValueBox<SiblingTable>
     /// The state shared by the acceptors of shared listening sockets.
-    package let accepting: SharedAcceptState
+    package let acceptState: SharedAcceptState
     private let buckets: TokenBucketTable
     private let clients: ClientConnectionCounts
     private let logger: Logger
     private var supervisors: [PoolSupervisor] = []
     private var poolIndexByBackend: [BackendKey: Int] = [:]
-    private var pools: [PoolKey: Int] = [:]
+    private var poolIndexByKey: [PoolKey: Int] = [:]
     /// The load that this node reports for each pool, in the order of ``supervisors``.
-    private var reported = PoolLoadTable()
+    private var loadTable = PoolLoadTable()
     private var healthCheckedPools: [PoolSupervisor] = []
     private var liveMembers: [ClusterView.Member] = []
     /// Operator overrides of backends, by pool name.
@@ -49,7 +49,7 @@ package final class ClusterBridge: @unchecked Sendable {
     private var faultyMembers: Set<String> = []
     /// When each member's current reporting cycle began.
     private var fullReportStart: [MemberIdentity: Duration] = [:]
-    private var reviewAt = Duration.zero
+    private var nextReviewAt = Duration.zero
     private var timer: Scheduled<Void>?
 
     package init(
@@ -62,7 +62,7 @@ package final class ClusterBridge: @unchecked Sendable {
         self.clients = clients
         self.logger = logger
         let table = SiblingTable(interval: gossipInterval)
-        self.accepting = SharedAcceptState(reportLifetime: table.reportLifetime)
+        self.acceptState = SharedAcceptState(reportLifetime: table.reportLifetime)
         self.siblingTable = NIOLockedValueBox(table)
     }
 
@@ -94,16 +94,16 @@ package final class ClusterBridge: @unchecked Sendable {
         let (displaced, coming) = (patch.displaced(in: self.supervisors), patch.changes.map(\.element))
         let before = Dictionary(displaced.map { ($0.shared.settings.name, $0) }) { first, _ in first }
         patch.apply(to: &self.supervisors)
-        self.reported.set(patch)
+        self.loadTable.set(patch)
         if (displaced + coming).contains(where: { $0.shared.pool.healthCheck != nil }) {
             self.healthCheckedPools = self.supervisors.filter { $0.shared.pool.healthCheck != nil }
         }
         for supervisor in displaced {
-            self.pools[ClusterKeys.pool(supervisor.shared.settings.name)] = nil
+            self.poolIndexByKey[ClusterKeys.pool(supervisor.shared.settings.name)] = nil
             for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = nil }
         }
         for (pool, supervisor) in patch.changes {
-            self.pools[self.reported.pools[pool].key] = pool
+            self.poolIndexByKey[self.loadTable.pools[pool].key] = pool
             for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = pool }
         }
         for supervisor in coming {
@@ -122,9 +122,9 @@ package final class ClusterBridge: @unchecked Sendable {
     /// The cost is proportional to the size of this pool alone.
     package func change(_ supervisor: PoolSupervisor, to backends: [ApusConfiguration.Pool.Backend]) {
         let before = supervisor.backendList
-        supervisor.change(to: backends) { self.overrides(about: $0, of: supervisor.shared.settings.name) }
+        supervisor.replaceBackends(to: backends) { self.overrides(about: $0, of: supervisor.shared.settings.name) }
         // A pool added by a reload gets its keys in ``setPools(_:)``.
-        guard let pool = self.pools[ClusterKeys.pool(supervisor.shared.settings.name)],
+        guard let pool = self.poolIndexByKey[ClusterKeys.pool(supervisor.shared.settings.name)],
             self.supervisors[pool] === supervisor
         else { return }
         let backendList = supervisor.backendList
@@ -143,13 +143,13 @@ package final class ClusterBridge: @unchecked Sendable {
     // MARK: Reports from members
 
     package func apply(_ view: ClusterView) {
-        let liveMembers = view.live
+        let liveMembers = view.liveMembers
         if liveMembers != self.liveMembers {
             self.liveMembers = liveMembers
             self.clients.share(among: max(1, liveMembers.count))
             for supervisor in self.supervisors { supervisor.apply(liveMembers) }
         }
-        self.changeSiblings { $0.apply(view, at: $1) }
+        self.updateSiblingTable { $0.apply(view, at: $1) }
         self.apply(view.overrides)
     }
 
@@ -189,20 +189,21 @@ package final class ClusterBridge: @unchecked Sendable {
     }
 
     package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
-        self.changeSiblings { table, _ in table.receive(report.accepted, from: member, at: time) }
+        self.updateSiblingTable { table, _ in table.receive(report.accepted, from: member, at: time) }
         for use in report.bucketUses { self.charge(use) }
         self.clients.receive(report.clientCounts.map { ClientConnectionCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
         // Skip zero counts of idle pools: every pool gets a report below, once per `fullReportInterval`.
         for count in report.counts {
-            guard let pool = self.poolIndexByBackend[count.key], count.inFlight > 0 || !self.reported.isIdle(pool),
+            guard let pool = self.poolIndexByBackend[count.key], count.inFlight > 0 || !self.loadTable.isIdle(pool),
                 let backend = self.supervisors[pool].backendList.index(of: count.key)
             else { continue }
             counts[pool, default: []].append(.init(backend: backend, inFlight: Int(count.inFlight)))
         }
         var rates: [Int: Double] = [:]
         for rate in report.rates {
-            guard let pool = self.pools[rate.key], rate.milliPerSecond > 0 || !self.reported.isIdle(pool) else {
+            guard let pool = self.poolIndexByKey[rate.key], rate.milliPerSecond > 0 || !self.loadTable.isIdle(pool)
+            else {
                 continue
             }
             rates[pool] = Double(rate.milliPerSecond) / 1_000
@@ -214,7 +215,7 @@ package final class ClusterBridge: @unchecked Sendable {
         if isWhole { self.fullReportStart[member] = time }
         for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
             let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
-            if report.hasLoad { self.reported.wake(pool) }
+            if report.hasLoad { self.loadTable.wake(pool) }
             self.supervisors[pool].receive(report, from: member.name, at: time)
         }
     }
@@ -254,17 +255,20 @@ package final class ClusterBridge: @unchecked Sendable {
 
     // MARK: Reports to members
 
-    package func load(at time: Duration) -> LoadReport {
-        var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.reportedAcceptCount)
-        self.changeSiblings { table, _ in table.report(load.accepted, at: time) }
-        self.reported.read(self.supervisors, at: time)
-        (load.counts, load.rates) = (self.reported.counts, self.reported.rates)
+    package func makeLoadReport(at time: Duration) -> LoadReport {
+        var load = LoadReport(
+            connections: self.acceptState.openConnectionCount,
+            accepted: self.acceptState.reportedAcceptCount
+        )
+        self.updateSiblingTable { table, _ in table.report(load.accepted, at: time) }
+        self.loadTable.sample(self.supervisors, at: time)
+        (load.counts, load.rates) = (self.loadTable.counts, self.loadTable.rates)
         for count in load.counts { load.inFlight &+= count.inFlight }
         let now = NIODeadline.now().uptimeNanoseconds
-        for (key, nanoseconds) in self.buckets.takeUnreported(atMost: Self.reportedBucketsMax, now: now) {
+        for (key, nanoseconds) in self.buckets.takeUnreported(atMost: Self.maxReportedBuckets, now: now) {
             load.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: nanoseconds / 1_000))
         }
-        load.clientCounts = self.clients.reports(atMost: Self.reportedClientsMax).map { LoadReport.ClientCount($0) }
+        load.clientCounts = self.clients.reports(atMost: Self.maxReportedClients).map { LoadReport.ClientCount($0) }
         return load
     }
 
@@ -283,22 +287,22 @@ package final class ClusterBridge: @unchecked Sendable {
         }
     }
 
-    private func changeSiblings(_ change: (inout SiblingTable, Duration) -> Void) {
+    private func updateSiblingTable(_ change: (inout SiblingTable, Duration) -> Void) {
         let now = PoolSupervisor.now
         let part = self.siblingTable.withLockedValue { table in
             change(&table, now)
             return table.role(at: now)
         }
-        self.accepting.publish(part, at: NIODeadline.now().uptimeNanoseconds)
+        self.acceptState.publish(part, at: NIODeadline.now().uptimeNanoseconds)
     }
 
     /// Marks members as faulty if they report backends as down that are up for this node.
-    private func reviewMembers() {
+    private func detectFaultyMembers() {
         var members = FaultyMemberDetector()
         for supervisor in self.healthCheckedPools {
-            for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.count(verdict) }
+            for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.countReports(verdict) }
         }
-        let faultyMembers = members.names
+        let faultyMembers = members.faultyMembers
         guard faultyMembers != self.faultyMembers else { return }
         for name in faultyMembers.subtracting(self.faultyMembers).sorted() {
             self.logger.warning(
@@ -314,16 +318,16 @@ package final class ClusterBridge: @unchecked Sendable {
     private func refresh() -> Bool {
         let now = PoolSupervisor.now
         var isBusy = false
-        let active = self.supervisors.indices.filter { !self.reported.isIdle($0) }.map { self.supervisors[$0] }
+        let active = self.supervisors.indices.filter { !self.loadTable.isIdle($0) }.map { self.supervisors[$0] }
         // A single node has no load to coordinate.
         if self.liveMembers.count > 1 {
-            for supervisor in active { isBusy = supervisor.refresh(at: now) || isBusy }
+            for supervisor in active { isBusy = supervisor.refreshTrafficShares(at: now) || isBusy }
         }
-        if now >= self.reviewAt {
-            self.reviewAt = max(self.reviewAt + Self.reviewInterval, now)
+        if now >= self.nextReviewAt {
+            self.nextReviewAt = max(self.nextReviewAt + Self.reviewInterval, now)
             for supervisor in active { supervisor.updateSuccessRates() }
             // Without other members, skip the scan of every backend's health reports.
-            if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.reviewMembers() }
+            if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.detectFaultyMembers() }
         }
         return isBusy
     }

@@ -39,7 +39,7 @@ struct PoolLoadSampler {
     /// When traffic stopped; nil before the first sample and once the pool is marked idle.
     private var idleSince: Duration?
     /// The time of the next sample if the pool is idle.
-    private(set) var dueAt = Duration.zero
+    private(set) var nextSampleAt = Duration.zero
 
     init(_ supervisor: PoolSupervisor) {
         self.activity = supervisor.shared.activity
@@ -53,10 +53,10 @@ struct PoolLoadSampler {
     }
 
     /// Samples the pool's in-flight counts and arrival rate.
-    mutating func read(_ supervisor: PoolSupervisor, at time: Duration) {
+    mutating func sample(_ supervisor: PoolSupervisor, at time: Duration) {
         let wasIdle = self.activity.isIdle
         if wasIdle {
-            _ = supervisor.refresh(at: time)
+            _ = supervisor.refreshTrafficShares(at: time)
             supervisor.updateSuccessRates()
         }
         let (report, keys) = (supervisor.publishLoad(at: time), supervisor.backendList.keys)
@@ -66,7 +66,7 @@ struct PoolLoadSampler {
         }
         let interval = wasIdle && supervisor.isDormant ? Self.dormantInterval : Self.idleInterval
         // Stagger by key, so that the pools are not all sampled in one event loop iteration.
-        self.dueAt = time + interval - .milliseconds(self.key.rawValue % 500)
+        self.nextSampleAt = time + interval - .milliseconds(self.key.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
             || supervisor.hasRemoteLoad
         {
@@ -90,7 +90,7 @@ struct PoolLoadTable {
     private(set) var counts: [LoadReport.BackendCount] = []
     private(set) var rates: [LoadReport.PoolRate] = []
     /// Each pool's offsets in `counts` and `rates`, or nil if those must be rebuilt.
-    private var starts: [(counts: Int, rate: Int)]?
+    private var poolOffsets: [(counts: Int, rate: Int)]?
 
     /// Updates the list of pools, preserving the state of those that remain.
     mutating func set(_ patch: ListPatch<PoolSupervisor>) {
@@ -98,31 +98,31 @@ struct PoolLoadTable {
         let displaced = patch.displaced(in: self.pools)
         let known = Dictionary(displaced.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
         patch.map { known[ObjectIdentifier($0.shared.activity)] ?? PoolLoadSampler($0) }.apply(to: &self.pools)
-        self.starts = nil
+        self.poolOffsets = nil
     }
 
     func isIdle(_ pool: Int) -> Bool { self.pools[pool].activity.isIdle }
 
-    func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isIdle(pool) || time >= self.pools[pool].dueAt }
+    func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isIdle(pool) || time >= self.pools[pool].nextSampleAt }
 
     /// Marks a pool as active because another member has traffic for it.
     mutating func wake(_ pool: Int) { self.pools[pool].wake() }
 
     /// Samples the pools that are due and updates `counts` and `rates`.
-    mutating func read(_ supervisors: [PoolSupervisor], at time: Duration) {
+    mutating func sample(_ supervisors: [PoolSupervisor], at time: Duration) {
         for index in self.pools.indices where self.isDue(index, at: time) {
             let before = (self.pools[index].counts.count, self.pools[index].rate == nil)
-            self.pools[index].read(supervisors[index], at: time)
+            self.pools[index].sample(supervisors[index], at: time)
             let (counts, rate) = (self.pools[index].counts, self.pools[index].rate)
-            if (counts.count, rate == nil) != before { self.starts = nil }
-            guard let start = self.starts?[index] else { continue }
+            if (counts.count, rate == nil) != before { self.poolOffsets = nil }
+            guard let start = self.poolOffsets?[index] else { continue }
             self.counts.replaceSubrange(start.counts..<start.counts + counts.count, with: counts)
             if let rate { self.rates[start.rate] = rate }
         }
-        guard self.starts == nil else { return }
+        guard self.poolOffsets == nil else { return }
         var (counts, rates) = ([LoadReport.BackendCount](), [LoadReport.PoolRate]())
         counts.reserveCapacity(self.counts.count)
-        self.starts = self.pools.map { pool in
+        self.poolOffsets = self.pools.map { pool in
             defer {
                 counts += pool.counts
                 if let rate = pool.rate { rates.append(rate) }

@@ -19,7 +19,7 @@ package final class SharedAcceptState: Sendable {
     /// then.
     private static let resumeDelay: UInt64 = 100_000_000
 
-    private struct Published {
+    private struct PublishedRole {
         var role = Role.alone
         /// When the role was last published, in monotonic nanoseconds.
         var at: UInt64 = 0
@@ -27,9 +27,9 @@ package final class SharedAcceptState: Sendable {
         var standbyUntil: UInt64 = 0
     }
 
-    private let published = NIOLockedValueBox(Published())
+    private let published = NIOLockedValueBox(PublishedRole())
     private let reportLifetime: UInt64
-    private let sockets = Atomic(0)
+    private let sharedSocketCount = Atomic(0)
     private let acceptedCount = Atomic<UInt32>(0)
     private let openCount = Atomic<UInt32>(0)
 
@@ -61,15 +61,15 @@ package final class SharedAcceptState: Sendable {
     /// Whether the published role has expired.
     ///
     /// It never does without siblings, since no other instance could accept.
-    private func isStale(_ published: Published, at now: UInt64) -> Bool {
+    private func isStale(_ published: PublishedRole, at now: UInt64) -> Bool {
         published.role != .alone && now > published.at &+ self.reportLifetime
     }
 
     /// Records that the node started accepting from a shared socket.
-    package func socketOpened() { self.sockets.wrappingAdd(1, ordering: .relaxed) }
+    package func socketOpened() { self.sharedSocketCount.wrappingAdd(1, ordering: .relaxed) }
 
     /// Records that the node stopped accepting from a shared socket.
-    package func socketClosed() { self.sockets.wrappingSubtract(1, ordering: .relaxed) }
+    package func socketClosed() { self.sharedSocketCount.wrappingSubtract(1, ordering: .relaxed) }
 
     package func connectionOpened() {
         self.acceptedCount.wrappingAdd(1, ordering: .relaxed)
@@ -78,13 +78,13 @@ package final class SharedAcceptState: Sendable {
 
     package func connectionClosed() { self.openCount.wrappingSubtract(1, ordering: .relaxed) }
 
-    var connections: UInt32 { self.openCount.load(ordering: .relaxed) }
+    var openConnectionCount: UInt32 { self.openCount.load(ordering: .relaxed) }
 
     /// The number of accepted connections as reported to members.
     ///
     /// It is the count plus one and skips 0 when it wraps, since 0 means that the node accepts from no shared socket.
     var reportedAcceptCount: UInt32 {
-        guard self.sockets.load(ordering: .relaxed) > 0 else { return 0 }
+        guard self.sharedSocketCount.load(ordering: .relaxed) > 0 else { return 0 }
         let count = self.acceptedCount.load(ordering: .relaxed) &+ 1
         return count == 0 ? 1 : count
     }

@@ -19,10 +19,10 @@ package struct SiblingTable: Sendable {
         var isTCPOnly: Bool
         var lastReportAt: Duration
         /// Whether the instance reported that it accepts from shared sockets.
-        var accepts = false
+        var isAccepting = false
 
         /// The accept priority: ready instances first, then unready ones, then draining ones.
-        var rank: Int { self.metadata.isDraining ? 2 : self.metadata.isReady ? 0 : 1 }
+        var acceptPriority: Int { self.metadata.isDraining ? 2 : self.metadata.isReady ? 0 : 1 }
     }
 
     /// The assumed interval between reports.
@@ -30,7 +30,7 @@ package struct SiblingTable: Sendable {
     /// It has a lower bound, since a busy process can be silent for longer than a very short gossip interval.
     private let interval: Duration
     private var local: Entry?
-    private var others: [String: Entry] = [:]
+    private var siblingsByName: [String: Entry] = [:]
 
     /// Creates an empty table for instances that report every `interval`.
     init(interval: Duration) {
@@ -44,12 +44,12 @@ package struct SiblingTable: Sendable {
 
     mutating func apply(_ view: ClusterView, at time: Duration) {
         let mine = view.members.first { $0.identity == view.local }
-        var others: [String: Entry] = [:]
+        var siblingsByName: [String: Entry] = [:]
         // Two hosts may share a name by mistake, but not an address as well.
-        for member in view.live
+        for member in view.liveMembers
         where member.metadata.host == mine?.metadata.host && member.address.bytes == mine?.address.bytes {
             let isLocal = member.identity == view.local
-            let known = isLocal ? self.local : self.others[member.identity.name]
+            let known = isLocal ? self.local : self.siblingsByName[member.identity.name]
             var entry =
                 known.flatMap { $0.identity == member.identity ? $0 : nil }
                 ?? Entry(
@@ -62,18 +62,18 @@ package struct SiblingTable: Sendable {
             entry.metadata = member.metadata
             entry.isAlive = member.state == .alive
             entry.isTCPOnly = member.isTCPOnly
-            if isLocal { self.local = entry } else { others[member.identity.name] = entry }
+            if isLocal { self.local = entry } else { siblingsByName[member.identity.name] = entry }
         }
-        self.others = others
+        self.siblingsByName = siblingsByName
     }
 
     /// Records a sibling's count of accepted connections.
     ///
     /// 0 means that it accepts from no shared socket.
     mutating func receive(_ accepted: UInt32, from member: MemberIdentity, at time: Duration) {
-        guard var entry = self.others[member.name], entry.identity == member else { return }
+        guard var entry = self.siblingsByName[member.name], entry.identity == member else { return }
         entry.receive(accepted, at: time)
-        self.others[member.name] = entry
+        self.siblingsByName[member.name] = entry
     }
 
     /// Records the count of accepted connections that this node reports.
@@ -87,15 +87,17 @@ package struct SiblingTable: Sendable {
     ///
     /// Ready instances accept. The others stand by as long as there is a ready one.
     func role(at time: Duration) -> SharedAcceptState.Role {
-        guard let local = self.local, local.accepts else { return .alone }
-        let fresh = self.others.values.filter { $0.accepts && time - $0.lastReportAt <= self.reportLifetime }
+        guard let local = self.local, local.isAccepting else { return .alone }
+        let fresh = self.siblingsByName.values.filter {
+            $0.isAccepting && time - $0.lastReportAt <= self.reportLifetime
+        }
         guard !fresh.isEmpty else { return .alone }
-        return fresh.allSatisfy { local.rank <= $0.rank } ? .accepting : .standby
+        return fresh.allSatisfy { local.acceptPriority <= $0.acceptPriority } ? .accepting : .standby
     }
 
     /// Returns the other instances, sorted by name.
     package func siblings(at time: Duration) -> [Sibling] {
-        self.others.values.sorted { $0.identity < $1.identity }.map { entry in
+        self.siblingsByName.values.sorted { $0.identity < $1.identity }.map { entry in
             Sibling(
                 name: entry.identity.name,
                 isReady: entry.metadata.isReady,
@@ -115,6 +117,6 @@ package struct SiblingTable: Sendable {
 extension SiblingTable.Entry {
     fileprivate mutating func receive(_ accepted: UInt32, at time: Duration) {
         self.lastReportAt = time
-        self.accepts = accepted != 0
+        self.isAccepting = accepted != 0
     }
 }

@@ -6,7 +6,7 @@ package enum HTTP2BackendError: Error {
     case reset
     case malformed(InvalidResponseError)
     /// The backend does not support tunneling other protocols over streams.
-    case noTunnels
+    case tunnelingUnsupported
     /// The backend did not negotiate HTTP/2.
-    case otherProtocol
+    case notNegotiated
 }

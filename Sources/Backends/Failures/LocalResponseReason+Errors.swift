@@ -4,7 +4,7 @@ import Routing
 extension LocalResponseReason {
     /// Maps a connect error to the reason for the local error response.
     package init(connectError error: any Error) {
-        if case HTTP2BackendError.otherProtocol = error {
+        if case HTTP2BackendError.notNegotiated = error {
             self = .tlsProtocolError
             return
         }

@@ -16,7 +16,7 @@ package struct AddressFailover {
     /// The maximum number of addresses per connection.
     ///
     /// The next connection starts with the untried ones.
-    package static let addressesMax = 4
+    package static let maxAddresses = 4
 
     package let address: SocketAddress
     /// The connect timeout for `address`, in nanoseconds.
@@ -44,7 +44,7 @@ package struct AddressFailover {
         timeout: UInt64,
         now: UInt64 = NIODeadline.now().uptimeNanoseconds
     ) {
-        let addresses = backend.addresses.prefix(Self.addressesMax)
+        let addresses = backend.addresses.prefix(Self.maxAddresses)
         self.init(backend, port, addresses, deadline: now &+ timeout, now: now, firstError: nil)
     }
 
@@ -65,7 +65,7 @@ package struct AddressFailover {
         self.remaining = addresses.dropFirst()
         self.deadline = deadline
         self.firstError = firstError
-        if port == nil { backend.use(address) }
+        if port == nil { backend.markAddressUsed(address) }
     }
 
     /// Whether no other address is left.
@@ -77,7 +77,7 @@ package struct AddressFailover {
         // Local resource exhaustion says nothing about the address.
         if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .exhausted(error) }
         // A different port belongs to a different server.
-        if self.port == nil { self.backend.failed(at: self.address) }
+        if self.port == nil { self.backend.recordConnectFailure(at: self.address) }
         // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
         let firstError = self.firstError ?? (code == EADDRNOTAVAIL ? nil : error)
         let rest = AddressFailover(

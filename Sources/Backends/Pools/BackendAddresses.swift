@@ -8,9 +8,9 @@ struct BackendAddresses {
     /// The addresses in order of preference; empty while the host name does not resolve.
     private(set) var inOrder: [SocketAddress]
     /// The addresses that have failed, most recent last.
-    private var failed: [SocketAddress] = []
+    private var failedAddresses: [SocketAddress] = []
     /// Addresses to which connections may have been opened.
-    private var used: [SocketAddress] = []
+    private var usedAddresses: [SocketAddress] = []
 
     /// Takes the addresses in resolver order.
     init(_ addresses: [SocketAddress]) {
@@ -21,11 +21,11 @@ struct BackendAddresses {
     ///
     /// - Returns: Whether an address in use was removed.
     mutating func change(to addresses: [SocketAddress]) -> Bool {
-        self.failed.removeAll { !addresses.contains($0) }
-        self.inOrder = Self.unique(addresses).filter { !self.failed.contains($0) } + self.failed
-        let before = self.used.count
-        self.used.removeAll { !addresses.contains($0) }
-        return self.used.count < before
+        self.failedAddresses.removeAll { !addresses.contains($0) }
+        self.inOrder = Self.unique(addresses).filter { !self.failedAddresses.contains($0) } + self.failedAddresses
+        let before = self.usedAddresses.count
+        self.usedAddresses.removeAll { !addresses.contains($0) }
+        return self.usedAddresses.count < before
     }
 
     /// Removes duplicates: a hosts file may name an address more than once.
@@ -36,15 +36,15 @@ struct BackendAddresses {
     }
 
     /// Moves an address to the end after a connect failure.
-    mutating func failed(_ address: SocketAddress) {
+    mutating func recordFailure(_ address: SocketAddress) {
         guard self.inOrder.count > 1, let index = self.inOrder.firstIndex(of: address) else { return }
         self.inOrder.append(self.inOrder.remove(at: index))
-        self.failed.removeAll { $0 == address }
-        self.failed.append(address)
+        self.failedAddresses.removeAll { $0 == address }
+        self.failedAddresses.append(address)
     }
 
     /// Records that a connection is being opened to an address.
-    mutating func use(_ address: SocketAddress) {
-        if !self.used.contains(address) { self.used.append(address) }
+    mutating func markUsed(_ address: SocketAddress) {
+        if !self.usedAddresses.contains(address) { self.usedAddresses.append(address) }
     }
 }

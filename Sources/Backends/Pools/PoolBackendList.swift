@@ -6,7 +6,7 @@ import Gossip
 /// Load balancing, health checks and cluster counts refer to a backend by its index in this list.
 package final class PoolBackendList: Sendable {
     /// Lists up to this size are searched linearly, which saves the memory of a dictionary.
-    private static let linearSearchMax = 8
+    private static let maxLinearSearch = 8
 
     /// The backends from the configuration or from service discovery.
     package let configured: [Pool.Backend]
@@ -76,16 +76,16 @@ package final class PoolBackendList: Sendable {
         let keys = self.backends.map(\.key)
         self.keys = keys
         self.indices =
-            keys.count <= Self.linearSearchMax ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
+            keys.count <= Self.maxLinearSearch ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
         self.isIncomplete = configured.isEmpty || configured.contains(where: \.isUnresolved)
         self.sticky = stickyKeys.flatMap { ring in
             pool.sticky.map {
                 StickyTable(
                     $0,
                     pool: pool.name,
-                    backends: configured,
+                    backendIndexByTag: configured,
                     ring: ring,
-                    isShared: isClustered,
+                    isClustered: isClustered,
                     previous: previous?.sticky
                 )
             }

@@ -8,22 +8,22 @@ package struct PoolEnvironment: Sendable {
     /// Whether other nodes balance over the same backends.
     package var isClustered: Bool
     /// Called when a backend is unreachable.
-    package var connectFailures: ConnectFailureHandler
+    package var onConnectFailure: ConnectFailureHandler
     /// The monotonic clock used for health state.
     var now: @Sendable () -> Duration
-    let checks = LazyCheckScheduler()
+    let checkScheduler = LazyCheckScheduler()
 
     package init(
         nodeName: String,
         zone: String?,
         isClustered: Bool,
-        connectFailures: @escaping ConnectFailureHandler = { _, _ in },
+        onConnectFailure: @escaping ConnectFailureHandler = { _, _ in },
         now: @escaping @Sendable () -> Duration = { PoolSupervisor.now }
     ) {
         self.nodeName = nodeName
         self.zone = zone
         self.isClustered = isClustered
-        self.connectFailures = connectFailures
+        self.onConnectFailure = onConnectFailure
         self.now = now
     }
 }

@@ -16,7 +16,7 @@ package final class PoolOutage: Sendable {
     private let count = Atomic<Int>(0)
 
     /// The number of requests waiting for the outage to end.
-    package var waiting: Int { self.count.load(ordering: .relaxed) }
+    package var waitingRequestCount: Int { self.count.load(ordering: .relaxed) }
 
     /// Starts an outage unless one is in progress.
     package func begin(now: UInt64) {
@@ -32,12 +32,12 @@ package final class PoolOutage: Sendable {
     package func isRecent(now: UInt64) -> Bool { now < self.startedAt.load(ordering: .relaxed) &+ Self.restartTime }
 
     /// Counts a waiting request; returns false if that would exceed `limit`.
-    package func enter(limit: Int) -> Bool {
+    package func addWaiter(limit: Int) -> Bool {
         guard self.count.wrappingAdd(1, ordering: .relaxed).newValue > limit else { return true }
-        self.leave()
+        self.removeWaiter()
         return false
     }
 
     /// Records that a request has stopped waiting.
-    package func leave() { self.count.wrappingSubtract(1, ordering: .relaxed) }
+    package func removeWaiter() { self.count.wrappingSubtract(1, ordering: .relaxed) }
 }

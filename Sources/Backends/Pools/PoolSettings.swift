@@ -16,7 +16,7 @@ package struct PoolSettings: Sendable {
     /// The source of the hash key, or ``HashKeySource/none`` if the algorithm does not hash.
     package let hashKey: HashKeySource
     /// The maximum number of idle connections per backend and event loop.
-    package let keepalive: Int
+    package let maxIdleConnections: Int
     package let connectTimeout: UInt64
     /// The time allowed until the response begins.
     package let responseTimeout: UInt64
@@ -47,9 +47,9 @@ package struct PoolSettings: Sendable {
     /// Whether a connection is reused only for the same client (PROXY protocol) or host (SNI).
     package let partitionsConnections: Bool
     /// The retry policy, or nil for the default.
-    package let retries: RetryPolicy?
+    package let retryPolicy: RetryPolicy?
     /// The percentage of requests that may be sent to a second backend, or nil for no limit.
-    package let retryBudget: Int?
+    package let retryBudgetPercent: Int?
 
     init(_ pool: Pool) {
         self.name = pool.name
@@ -61,7 +61,7 @@ package struct PoolSettings: Sendable {
             case .ipHash: .clientAddress
             case .consistentHash, .maglev: HashKeySource(pool.hashKey)
             }
-        self.keepalive = pool.keepalive
+        self.maxIdleConnections = pool.keepalive
         self.connectTimeout = pool.timeouts.connect.nanoseconds
         self.responseTimeout = pool.timeouts.response.nanoseconds
         self.idleTimeout = pool.timeouts.idle.nanoseconds
@@ -78,8 +78,8 @@ package struct PoolSettings: Sendable {
         self.sendProxy = pool.sendProxy.map { ProxyProtocolHeader.Version($0) }
         self.usesHostAsSNI = pool.tls?.usesRequestHostForSNI == true
         self.partitionsConnections = self.sendProxy != nil || self.usesHostAsSNI
-        self.retries = pool.retries.map { RetryPolicy($0) }
-        self.retryBudget = (pool.retries ?? .defaults).budget
+        self.retryPolicy = pool.retries.map { RetryPolicy($0) }
+        self.retryBudgetPercent = (pool.retries ?? .defaults).budget
     }
 }
 

@@ -7,7 +7,7 @@ package struct RemovedBackend: Sendable {
     /// The backend's last configuration.
     package let configured: Pool.Backend
     package let shared: SharedBackend
-    let since: Duration
+    let removedAt: Duration
     /// When the remaining TCP streams are closed, or nil to let them finish.
     let drainDeadline: Duration?
     var areStreamsClosed = false
@@ -25,10 +25,10 @@ extension PoolSupervisor {
     /// Replaces the pool's backends.
     ///
     /// `overrides` returns the operator overrides for the new list, or nil if there are none.
-    func change(to backends: [Pool.Backend], overrides: (PoolBackendList) -> [BackendOverrides]?) {
+    func replaceBackends(to backends: [Pool.Backend], overrides: (PoolBackendList) -> [BackendOverrides]?) {
         let before = self.backendList
         let now = self.now()
-        let backendList = self.shared.change(to: backends, leaving: self.removedBackends.map(\.shared))
+        let backendList = self.shared.replaceBackends(to: backends, leaving: self.removedBackends.map(\.shared))
         let gone = backendList.removedIndices(from: before)
         self.trackRemoved(gone, of: before, present: backendList, now: now)
         // Backends discovered before startup do not count as newly added.
@@ -37,7 +37,7 @@ extension PoolSupervisor {
         for (index, former) in backendList.previousIndices.enumerated() {
             if let former, before.configured[former].resolved == backends[index].resolved { continue }
             let backend = backendList.backends[index]
-            if backend.setAddresses(of: backends[index]) { self.loops.addressesChanged(backend) }
+            if backend.setAddresses(of: backends[index]) { self.loopCallbacks.addressesChanged(backend) }
         }
         let new = backendList.previousIndices.indices.filter { backendList.previousIndices[$0] == nil }
         self.assignChecks(of: new)
@@ -55,13 +55,13 @@ extension PoolSupervisor {
     private func trackRemoved(_ gone: [Int], of before: PoolBackendList, present: PoolBackendList, now: Duration) {
         self.removedBackends.removeAll { leaving in
             present.index(of: leaving.shared) != nil
-                || leaving.shared.load.inFlight == 0 && now - leaving.since >= Self.propagationDelay
+                || leaving.shared.load.inFlight == 0 && now - leaving.removedAt >= Self.propagationDelay
         }
         let drainDeadline = self.shared.pool.drainDeadline.map { now + $0 }
         for index in gone {
             let (configured, shared) = (before.configured[index], before.backends[index])
             self.removedBackends.append(
-                RemovedBackend(configured: configured, shared: shared, since: now, drainDeadline: drainDeadline)
+                RemovedBackend(configured: configured, shared: shared, removedAt: now, drainDeadline: drainDeadline)
             )
         }
     }
@@ -78,7 +78,7 @@ extension PoolSupervisor {
                 let drainDeadline = self.removedBackends[index].drainDeadline, drainDeadline <= now
             else { continue }
             self.removedBackends[index].areStreamsClosed = true
-            self.loops.endStreams(self.removedBackends[index].shared)
+            self.loopCallbacks.endStreams(self.removedBackends[index].shared)
         }
     }
 }

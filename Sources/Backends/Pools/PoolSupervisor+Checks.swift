@@ -8,7 +8,7 @@ extension PoolSupervisor {
     /// Recomputes which backends this node checks, and starts or stops checkers accordingly.
     func assignChecks() {
         guard self.isRunning, self.shared.pool.healthCheck != nil else { return }
-        if self.assignChecks(of: self.backends.indices) { self.update() } else { self.scheduleNext() }
+        if self.assignChecks(of: self.backends.indices) { self.update() } else { self.scheduleNextEvent() }
     }
 
     /// Recomputes the assignment for some backends and returns whether any verdict changed.
@@ -20,7 +20,9 @@ extension PoolSupervisor {
         for index in backends {
             let key = self.backendList.keys[index].rawValue
             let checkers = assignment.checkers(of: key, count: CheckerAssignment.candidateCount)
-            let isNew = self.updateVerdict(index) { $0.assigned(to: checkers, without: self.faultyMembers, now: $1) }
+            let isNew = self.updateVerdict(index) {
+                $0.setCandidates(to: checkers, without: self.faultyMembers, now: $1)
+            }
             if isNew { isChanged = true }
             // After a reload, the health state may say that checks are running although this supervisor has no checker
             // yet.
@@ -39,16 +41,16 @@ extension PoolSupervisor {
     ) -> Bool {
         let now = self.now()
         guard let change = self.backends[backend].updateVerdict(now: now, event) else { return false }
-        self.perform(change.checks, backend: backend)
-        switch change.verdict {
+        self.perform(change.checkAction, backend: backend)
+        switch change.transition {
         case .unchanged: return false
         case .becameUp:
-            self.backends[backend].causes.cameUp()
+            self.backends[backend].downCauses.clearCheckFailure()
             self.log(backend, "backend is up", [:])
             // Failures from before the downtime no longer count, since the backend is often a new process.
             if self.backends[backend].ejection?.end(now: now) == true { self.ejectionEnded(backend) }
         case .becameDown:
-            self.backends[backend].causes.wentDown(reason, now: now)
+            self.backends[backend].downCauses.recordCheckFailure(reason, now: now)
             self.log(backend, "backend is down", ["reason": "\(reason)"])
         }
         return true
@@ -58,12 +60,12 @@ extension PoolSupervisor {
     private func perform(_ checks: ClusterHealthState.CheckAction, backend: Int) {
         switch checks {
         case .unchanged: break
-        case .begin: self.beginChecks(of: backend)
-        case .now:
+        case .startChecking: self.beginChecks(of: backend)
+        case .checkNow:
             self.beginChecks(of: backend)
             self.backends[backend].checker?.checkNow()
-        case .soon: self.backends[backend].checker?.checkSoon()
-        case .end:
+        case .checkSoon: self.backends[backend].checker?.checkSoon()
+        case .stopChecking:
             self.backends[backend].checker?.stop()
             self.backends[backend].checker = nil
         }
@@ -80,7 +82,7 @@ extension PoolSupervisor {
     func tickVerdicts(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
-            guard let next = self.backends[index].verdict?.nextEvent, next <= now else { continue }
+            guard let next = self.backends[index].verdict?.nextTickAt, next <= now else { continue }
             if self.updateVerdict(index, { $0.tick(now: $1) }) { isChanged = true }
         }
         return isChanged
@@ -92,7 +94,7 @@ extension PoolSupervisor {
         let shared = self.backends[backend].shared
         let checker = HealthChecker(
             eventLoop: self.eventLoop,
-            scheduler: self.environment.checks.scheduler(on: self.eventLoop),
+            scheduler: self.environment.checkScheduler.scheduler(on: self.eventLoop),
             backend: shared,
             check: check,
             expecting: self.shared.expectedBody,
@@ -101,7 +103,7 @@ extension PoolSupervisor {
             isHTTP2: self.shared.settings.isHTTP2 || self.shared.settings.negotiatesProtocol,
             history: self.backends[backend].verdict?.state ?? .unchecked,
             seed: self.random.next(),
-            closeIdleConnections: { [closeKept = self.loops.closeIdleConnections] in closeKept(shared, $0) },
+            closeIdleConnections: { [closeKept = self.loopCallbacks.closeIdleConnections] in closeKept(shared, $0) },
             report: { [weak self] in self?.checkCompleted(shared, $0) }
         )
         self.backends[backend].checker = checker
@@ -120,7 +122,7 @@ extension PoolSupervisor {
         let now = self.now()
         self.backends[backend].checkEnded(timeout: checker.lastTimeout, now: now)
         let reason = conclusion.failure?.message(detail: checker.failureReason)
-        if let reason { self.backends[backend].causes.failedAgain(reason) }
+        if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }
         self.applyCheckHistory(checker.history, of: backend, reason: reason ?? "reported by other members")
         self.updateLastResort(backend)
     }
@@ -140,7 +142,7 @@ extension PoolSupervisor {
             self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
         )
         let isChanged = self.updateVerdict(backend, reason: reason) { $0.recordCheck(history, now: $1) }
-        let isBack = history.hasSucceeded && self.endEjection(of: backend)
+        let isBack = history.lastCheckPassed && self.endEjection(of: backend)
         let (isUnverifiedUp, isUnverifiedDown) = (
             self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
         )
@@ -149,7 +151,7 @@ extension PoolSupervisor {
             let isUrgent = self.backends[backend].isDown || !self.isAnyUp
             self.updateSoon(isUrgent: isUrgent)
         } else {
-            self.scheduleNext(after: backend)
+            self.scheduleNextEvent(after: backend)
         }
     }
 }
@@ -164,17 +166,17 @@ extension PoolSupervisor {
     package func failureThresholdReached(backend shared: SharedBackend, _ last: BackendFailure) {
         guard let backend = self.backendList.index(of: shared) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
-        _ = self.updateVerdict(backend) { $0.requestsFailed(now: $1) }
+        _ = self.updateVerdict(backend) { $0.recordRequestFailures(now: $1) }
         guard let limits = self.ejectionLimits else { return }
         let now = self.now()
         let ejected = self.backends.count(where: \.isEjected)
         let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
         var ejection = self.backends[backend].ejection ?? PassiveEjection()
-        let outcome = ejection.failuresReached(
+        let outcome = ejection.handleFailureThreshold(
             limits,
             isAllowed: isAllowed,
             cause: last.cause,
-            servedAt: self.backends[backend].verdict?.servedAt,
+            servedAt: self.backends[backend].verdict?.lastRequestSuccessAt,
             now: now
         )
         self.backends[backend].ejection = ejection
@@ -185,11 +187,14 @@ extension PoolSupervisor {
             let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(last.message)"]
             self.log(backend, "backend ejected: too many consecutive failures", metadata)
             let count = self.backendList.failureRules?.threshold ?? 0
-            self.backends[backend].causes.ejected("\(count) consecutive failures, last: \(last.message)", now: now)
+            self.backends[backend].downCauses.recordEjection(
+                "\(count) consecutive failures, last: \(last.message)",
+                now: now
+            )
             self.updateSoon(isUrgent: true)
         case .limitReached:
-            if let logged = self.backends[backend].limitLoggedAt, now - logged < Self.loggingInterval { break }
-            self.backends[backend].limitLoggedAt = now
+            if let logged = self.backends[backend].ejectionLimitLoggedAt, now - logged < Self.loggingInterval { break }
+            self.backends[backend].ejectionLimitLoggedAt = now
             self.log(backend, "failing backend not ejected: ejection limit reached", ["reason": "\(last.message)"])
         case .alreadyEjected:
             break
@@ -200,9 +205,9 @@ extension PoolSupervisor {
     private var ejectionLimits: PassiveEjection.Limits? {
         guard self.backendList.canEject, let health = self.shared.pool.passiveHealth else { return nil }
         return PassiveEjection.Limits(
-            base: health.baseEjection,
-            longest: health.maxEjection,
-            percentMax: health.maxEjectedPercent
+            baseDuration: health.baseEjection,
+            maxDuration: health.maxEjection,
+            maxPercent: health.maxEjectedPercent
         )
     }
 
@@ -230,10 +235,10 @@ extension PoolSupervisor {
 
     /// Resets a backend's failure streak after its ejection.
     private func ejectionEnded(_ backend: Int) {
-        self.backends[backend].shared.streak.recordSuccess()
+        self.backends[backend].shared.failureStreak.recordSuccess()
         // The reset must not count as a successful request.
-        _ = self.backends[backend].shared.streak.takeSuccess()
-        self.backends[backend].causes.ejectionEnded()
+        _ = self.backends[backend].shared.failureStreak.takeSuccess()
+        self.backends[backend].downCauses.clearEjection()
         self.log(backend, "backend ejection ended", [:])
     }
 }

@@ -11,12 +11,12 @@ extension PoolSupervisor {
         let names = Set(members.map(\.identity.name))
         for name in self.remoteInFlight.keys where !names.contains(name) { self.remoteInFlight[name] = nil }
         self.members = members.map {
-            WaterFilling.Member(name: $0.identity.name, takesWork: !$0.metadata.isDraining)
+            WaterFilling.Member(name: $0.identity.name, acceptsWork: !$0.metadata.isDraining)
         }
         let now = self.now()
         let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
         // The last remaining node must switch to local counts now, since the periodic refresh stops.
-        if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loops.wakeQueuedRequests() }
+        if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loopCallbacks.wakeQueuedRequests() }
         // If all members are draining, they must still run checks for the requests in flight.
         let able = members.filter { !$0.metadata.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
@@ -48,16 +48,16 @@ extension PoolSupervisor {
     func forget(_ member: String) {
         self.remoteInFlight[member] = nil
         self.updateLimitShare()
-        if self.coordinator?.forget(member) == true { self.loops.wakeQueuedRequests() }
+        if self.coordinator?.dropReports(member) == true { self.loopCallbacks.wakeQueuedRequests() }
         var isChanged = false
         for index in self.backends.indices where self.updateVerdict(index, { $0.removeMember(member, now: $1) }) {
             isChanged = true
         }
-        if isChanged { self.update() } else { self.scheduleNext() }
+        if isChanged { self.update() } else { self.scheduleNextEvent() }
     }
 
     /// Creates or updates the coordinator if the pool balances by cluster-wide counts.
-    func coordinate(_ backends: [PickTable.Backend], now: Duration) {
+    func updateCoordinator(_ backends: [PickTable.Backend], now: Duration) {
         guard self.backendList.isCoordinated, !self.isDormant else {
             self.previousCoordinator = nil
             return
@@ -87,7 +87,9 @@ extension PoolSupervisor {
         self.remoteInFlight[member] = counts
         if self.isUnused, report.hasLoad { self.markUsed() }
         self.updateLimitShare()
-        if self.coordinator?.receive(report, from: member, now: time) == true { self.loops.wakeQueuedRequests() }
+        if self.coordinator?.receive(report, from: member, now: time) == true {
+            self.loopCallbacks.wakeQueuedRequests()
+        }
     }
 
     /// Sets the members whose health reports are ignored.
@@ -106,9 +108,9 @@ extension PoolSupervisor {
     func publishLoad(at time: Duration) -> WaterFilling.Report {
         self.activateIfUsed()
         guard !self.isDormant else { return WaterFilling.Report(counts: []) }
-        self.publishLimit()
+        self.recordReportedInFlight()
         if let published = self.coordinator?.publish(now: time) {
-            if published.hasMoreRoom { self.loops.wakeQueuedRequests() }
+            if published.hasMoreRoom { self.loopCallbacks.wakeQueuedRequests() }
             return published.report
         }
         return WaterFilling.Report(
@@ -119,10 +121,10 @@ extension PoolSupervisor {
     }
 
     /// Updates the backends' traffic shares and returns whether the pool has load.
-    func refresh(at time: Duration) -> Bool {
+    func refreshTrafficShares(at time: Duration) -> Bool {
         self.activateIfUsed()
         self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
-        if self.coordinator?.refresh(now: time) == true { self.loops.wakeQueuedRequests() }
+        if self.coordinator?.refresh(now: time) == true { self.loopCallbacks.wakeQueuedRequests() }
         return self.coordinator?.isIdle == false
     }
 
@@ -191,20 +193,20 @@ extension WaterFilling.Report {
 extension PoolSupervisor {
     /// Recomputes this node's share of the limit from the members' reports.
     func updateLimitShare() {
-        guard let slots = self.shared.slots, let max = self.shared.pool.maxConnections else { return }
+        guard let slots = self.shared.requestSlots, let max = self.shared.pool.maxConnections else { return }
         let limit = self.limitShare.limit(
             max: max,
             others: self.remoteInFlight.values.reduce(0) { $0 + $1.reduce(0, +) },
             nodes: Set(self.checkingMembers).union([self.environment.nodeName]).count,
             isKnown: !self.remoteInFlight.isEmpty
         )
-        if slots.setLimit(limit) { self.loops.wakeQueuedRequests() }
+        if slots.setLimit(limit) { self.loopCallbacks.wakeQueuedRequests() }
     }
 
     /// Records the in-flight count that is being reported to other members.
-    func publishLimit() {
-        guard let slots = self.shared.slots else { return }
-        self.limitShare.publish(slots.count)
+    func recordReportedInFlight() {
+        guard let slots = self.shared.requestSlots else { return }
+        self.limitShare.recordReported(slots.count)
         self.updateLimitShare()
     }
 }

@@ -21,7 +21,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     package internal(set) var backends: [SupervisedBackend]
     let environment: PoolEnvironment
     let eventLoop: any EventLoop
-    let loops: EventLoopCallbacks
+    let loopCallbacks: EventLoopCallbacks
     private let logger: Logger
     var random: FastGenerator
     private(set) var isRunning = false
@@ -70,7 +70,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         logger: Logger,
         seed: UInt64,
         previous: PoolSupervisor?,
-        loops: EventLoopCallbacks
+        loopCallbacks: EventLoopCallbacks
     ) {
         self.shared = shared
         let backendList = shared.backendList
@@ -78,11 +78,11 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.environment = environment
         self.eventLoop = eventLoop
         self.logger = logger
-        self.loops = loops
+        self.loopCallbacks = loopCallbacks
         self.random = FastGenerator(seed: seed)
         let (check, formerCheck) = (shared.pool.healthCheck, previous?.shared.pool.healthCheck)
         let now = environment.now()
-        self.backends = Self.records(
+        self.backends = Self.makeBackendRecords(
             of: backendList,
             former: previous?.backends ?? [],
             indices: previous.map { backendList.indices(in: $0.backendList) } ?? backendList.backends.map { _ in nil },
@@ -101,21 +101,21 @@ package final class PoolSupervisor: @unchecked Sendable {
             algorithm: BalancingAlgorithm(shared.pool.algorithm),
             backends: [],
             reusing: previous?.table,
-            cursor: previous == nil ? Self.cursor(environment, seed: seed) : nil
+            cursor: previous == nil ? Self.initialCursor(environment, seed: seed) : nil
         )
         // The existing checkers keep running for the previous supervisor until this one starts.
         for index in self.backends.indices { self.backends[index].checker = nil }
-        self.rebuild()
+        self.rebuildPickTable()
         // A host name's addresses may have changed along with the reload.
         for backend in self.backends where backend.shared.setAddresses(of: backend.configured) {
-            loops.addressesChanged(backend.shared)
+            loopCallbacks.addressesChanged(backend.shared)
         }
     }
 
     /// Returns the initial round robin position.
     ///
     /// It differs per cluster node to avoid lockstep, and is random without a cluster.
-    private static func cursor(_ environment: PoolEnvironment, seed: UInt64) -> RoundRobinCursor {
+    private static func initialCursor(_ environment: PoolEnvironment, seed: UInt64) -> RoundRobinCursor {
         environment.isClustered ? RoundRobinCursor(node: environment.nodeName) : RoundRobinCursor(phase: seed)
     }
 
@@ -123,7 +123,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     ///
     /// `indices` maps each backend to its index in `former`, or nil if it is new. `joinedAt` is when the new ones were
     /// added, if known.
-    private static func records(
+    private static func makeBackendRecords(
         of backendList: PoolBackendList,
         former: [SupervisedBackend],
         indices: [Int?],
@@ -151,7 +151,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
         let indices = backendList.previousIndices
         self.backendList = backendList
-        self.backends = Self.records(
+        self.backends = Self.makeBackendRecords(
             of: backendList,
             former: self.backends,
             indices: indices,
@@ -195,7 +195,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     package func start() {
         self.isRunning = true
         self.assignChecks()
-        self.scheduleNext()
+        self.scheduleNextEvent()
     }
 
     /// Stops all health checks and timers.
@@ -246,7 +246,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The delay per backend during which changes are batched into one snapshot.
     private static let batchDelayPerBackend = Duration.microseconds(10)
     /// The shortest delay that is worth a timer.
-    private static let batchDelayMin = Duration.milliseconds(2)
+    private static let minBatchDelay = Duration.milliseconds(2)
 
     /// Schedules one new snapshot for all backends that change in the meantime.
     ///
@@ -255,7 +255,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// and each snapshot takes linear time.
     func updateSoon(isUrgent: Bool) {
         let batchDelay = Self.batchDelayPerBackend * self.backends.count
-        let isNow = isUrgent || batchDelay < Self.batchDelayMin
+        let isNow = isUrgent || batchDelay < Self.minBatchDelay
         let pending = isNow ? PendingUpdate.now : .later
         guard pending.rawValue > self.pendingUpdate.rawValue else { return }
         self.pendingUpdate = pending
@@ -275,26 +275,26 @@ package final class PoolSupervisor: @unchecked Sendable {
         let begin = Self.now
         defer { self.updateDuration = Self.now - begin }
         self.pendingUpdate = .none
-        self.rebuild()
-        self.loops.publish(self.snapshot)
+        self.rebuildPickTable()
+        self.loopCallbacks.publish(self.snapshot)
         self.updateCheckDemand(isUp: self.isAnyUp)
-        self.scheduleNext()
+        self.scheduleNextEvent()
     }
 
-    private func rebuild() {
+    private func rebuildPickTable() {
         let (pool, now, wall) = (self.shared.pool, self.now(), WallClock.milliseconds)
         for index in self.backends.indices {
             self.backends[index].state = self.backends[index].condition.state
             self.backends[index].rampStart = pool.slowStart == nil ? nil : self.backends[index].upSince
         }
-        self.chooseUsable(now: now)
+        self.updateUsableBackends(now: now)
         for index in self.backends.indices {
             self.backends[index].keepsSessions = self.backends[index].mayKeepSessions(of: pool, wall: wall)
             self.backends[index].endsStreams = self.backends[index].mustEndStreams(of: pool, wall: wall)
             self.backends[index].sessionsEnd = self.backends[index].endOfSessions(of: pool)
         }
         let zones = self.environment.zone.map { own in
-            ZonePlan.isNear(zones: self.backends.map(\.configured.zone), own: own)
+            ZoneTrafficSplit.isNear(zones: self.backends.map(\.configured.zone), localZone: own)
         }
         let tiers = BackupTiers(
             self.backends.indices.map { index in
@@ -304,20 +304,20 @@ package final class PoolSupervisor: @unchecked Sendable {
                 )
             }
         )
-        self.coordinate(tiers.inUse, now: now)
+        self.updateCoordinator(tiers.activeBackends, now: now)
         self.table = PickTable(
             algorithm: BalancingAlgorithm(pool.algorithm),
-            backends: tiers.inUse,
+            backends: tiers.activeBackends,
             reusing: self.table,
-            board: self.coordinator?.board,
-            spares: tiers.spares
+            loadTargets: self.coordinator?.loadTargets,
+            spares: tiers.standbyBackends
         )
         let states = self.backends.map(\.state)
         self.isAnyUp = states.contains(.up)
         let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isUnverifiedUp }
         let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isUnverifiedUp }
         self.shared.activity.wake()
-        self.shared.states.withLockedValue { $0 = states }
+        self.shared.backendStates.withLockedValue { $0 = states }
         self.shared.isServing.withLockedValue { $0 = isServing }
         self.shared.uncheckedCount.withLockedValue { $0 = unchecked }
     }
@@ -325,7 +325,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Determines which backends may receive new traffic.
     ///
     /// The last resort includes ejected backends, new ones, and those that only other members report as down.
-    private func chooseUsable(now: Duration) {
+    private func updateUsableBackends(now: Duration) {
         let wasUsable = self.backends.contains(where: \.isUsable)
         let rule = PanicRule(threshold: self.shared.pool.panicThreshold)
         for (index, isUsable) in rule.usable(self.backends.map(\.state)).enumerated() {
@@ -348,7 +348,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     // MARK: Timers
 
     /// Sets the timer for the next event, or publishes a snapshot if the slow start ramps are stale.
-    func scheduleNext() {
+    func scheduleNextEvent() {
         guard self.isRunning else { return }
         guard !self.isRampStale else { return self.update() }
         let (now, slowStart) = (self.now(), self.slowStart)
@@ -369,9 +369,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Updates the timer for one backend's next event.
     ///
     /// Scanning all backends after each check would take quadratic time.
-    func scheduleNext(after backend: Int) {
-        guard self.slowStart == nil, let timerDue = self.timerDue else { return self.scheduleNext() }
-        if let due = self.backends[backend].verdict?.nextEvent, due < timerDue { self.scheduleNext() }
+    func scheduleNextEvent(after backend: Int) {
+        guard self.slowStart == nil, let timerDue = self.timerDue else { return self.scheduleNextEvent() }
+        if let due = self.backends[backend].verdict?.nextTickAt, due < timerDue { self.scheduleNextEvent() }
     }
 
     private func timerFired() {
@@ -382,7 +382,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.closeExpiredStreams(now: now)
         if self.tickVerdicts(now: now) { isChanged = true }
         let isRamping = self.slowStart != nil && self.backends.contains { $0.rampStart != nil }
-        if isChanged || isRamping || self.areDrainsStale { self.update() } else { self.scheduleNext() }
+        if isChanged || isRamping || self.areDrainsStale { self.update() } else { self.scheduleNextEvent() }
     }
 
     /// The current time of the supervisor's clock.

@@ -30,7 +30,7 @@ package final class SharedBackend: Sendable {
     /// Exact number of exchanges in flight on this node.
     package let load = BackendLoad()
     /// Consecutive failures in live traffic.
-    package let streak = FailureStreak()
+    package let failureStreak = FailureStreak()
     /// Requests without a complete response since the last health check; counted even if passive health is off.
     private let failedRequests = Atomic<Int>(0)
     /// When keep-alive is enabled again, in monotonic nanoseconds.
@@ -96,7 +96,9 @@ package final class SharedBackend: Sendable {
     }
 
     /// Records a connect failure, so that new connections try another address first.
-    package func failed(at address: SocketAddress) { self.resolvedAddresses?.withLockedValue { $0.failed(address) } }
+    package func recordConnectFailure(at address: SocketAddress) {
+        self.resolvedAddresses?.withLockedValue { $0.recordFailure(address) }
+    }
 
     /// Reports that no address could be reached.
     ///
@@ -112,7 +114,9 @@ package final class SharedBackend: Sendable {
     }
 
     /// Records that a connection is being opened to `address`.
-    package func use(_ address: SocketAddress) { self.resolvedAddresses?.withLockedValue { $0.use(address) } }
+    package func markAddressUsed(_ address: SocketAddress) {
+        self.resolvedAddresses?.withLockedValue { $0.markUsed(address) }
+    }
 
     /// Whether `address` is still one of the backend's addresses.
     package func isResolved(at address: SocketAddress) -> Bool { self.addresses.contains(address) }

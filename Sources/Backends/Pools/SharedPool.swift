@@ -17,7 +17,7 @@ package final class SharedPool: Sendable {
     /// The content required in a health check's response body, if any.
     let expectedBody: ExpectedBody?
     /// The state of each backend; written by the pool's supervisor, read by endpoints of the admin API.
-    package let states: NIOLockedValueBox<[BackendState]>
+    package let backendStates: NIOLockedValueBox<[BackendState]>
     /// Whether this node has itself reached a usable backend.
     ///
     /// Accessed like `states`.
@@ -27,11 +27,11 @@ package final class SharedPool: Sendable {
     /// Accessed like `states`.
     package let uncheckedCount = NIOLockedValueBox(0)
     /// Whether a backend is up or every backend has been checked.
-    package var canServe: Bool { self.states.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
+    package var canServe: Bool { self.backendStates.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
     /// The limit on requests in flight; nil without a pool-level `max_connections`.
-    package let slots: SlotCounter?
+    package let requestSlots: SlotCounter?
     /// The limit on concurrent retries.
-    package let retries: SlotCounter
+    package let retrySlots: SlotCounter
     package let outage: PoolOutage
     package let activity = PoolActivity()
     private let isClustered: Bool
@@ -77,12 +77,12 @@ package final class SharedPool: Sendable {
         self.settings = PoolSettings(pool)
         // Validation has already rejected invalid regexes.
         self.expectedBody = try? ExpectedBody(pool.healthCheck)
-        self.retries = SlotCounter(limit: pool.retries?.limit)
+        self.retrySlots = SlotCounter(limit: pool.retries?.limit)
         self.outage = previous?.outage ?? PoolOutage()
-        self.slots = pool.maxConnections.map { limit in
-            let slots = previous?.slots ?? SlotCounter()
-            slots.setLimit(limit)
-            return slots
+        self.requestSlots = pool.maxConnections.map { limit in
+            let requestSlots = previous?.requestSlots ?? SlotCounter()
+            requestSlots.setLimit(limit)
+            return requestSlots
         }
         self.stickyKeys = stickyKeys
         let backendList = PoolBackendList(
@@ -95,7 +95,7 @@ package final class SharedPool: Sendable {
         )
         self.currentList = NIOLockedValueBox(backendList)
         let state = pool.healthCheck == nil ? BackendState.up : .unchecked
-        self.states = NIOLockedValueBox(pool.backends.map { _ in state })
+        self.backendStates = NIOLockedValueBox(pool.backends.map { _ in state })
         self.isServing = NIOLockedValueBox(state == .up)
         self.oldestByLoop = (0..<loops).map { _ in OldestWaiter() }
     }
@@ -112,7 +112,7 @@ package final class SharedPool: Sendable {
     /// Current backends and those in `leaving` keep their counters.
     ///
     /// Only the pool's supervisor calls this.
-    func change(to backends: [Pool.Backend], leaving: [SharedBackend]) -> PoolBackendList {
+    func replaceBackends(to backends: [Pool.Backend], leaving: [SharedBackend]) -> PoolBackendList {
         let backendList = PoolBackendList(
             backends,
             of: self.pool,
@@ -158,11 +158,11 @@ package final class SharedPool: Sendable {
     /// it checks again, or this call sees the request.
     package func hasWaitersAfterRelease() -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)
-        return self.waiting > 0
+        return self.queuedRequestCount > 0
     }
 
     /// The number of queued requests on this node.
-    package var waiting: Int { self.waitingTotal.load(ordering: .relaxed) }
+    package var queuedRequestCount: Int { self.waitingTotal.load(ordering: .relaxed) }
 
     /// Reserves a queue slot for a request that arrived at `since`; returns false if the queue is full.
     ///
@@ -190,7 +190,7 @@ package final class SharedPool: Sendable {
     }
 
     /// The event loop with the oldest waiting request, which gets the next free slot; nil when none waits.
-    package func loopWithOldest(preferring local: Int) -> Int? {
+    package func loopWithOldestWaiter(preferring local: Int) -> Int? {
         var best = local
         var oldest = self.oldestByLoop[local].time.load(ordering: .sequentiallyConsistent)
         for (loop, waiting) in self.oldestByLoop.enumerated() {

@@ -2,7 +2,7 @@ import Synchronization
 
 /// A non-blocking semaphore shared by all event loops, used for example to limit connections.
 package final class SlotCounter: Sendable {
-    let taken = Atomic<Int>(0)
+    let usedCount = Atomic<Int>(0)
     let limit: Atomic<Int>
 
     /// `limit` is the number of slots, or nil for no limit.
@@ -11,7 +11,7 @@ package final class SlotCounter: Sendable {
     }
 
     /// The number of slots in use, which can exceed a limit that was lowered.
-    package var count: Int { self.taken.load(ordering: .relaxed) }
+    package var count: Int { self.usedCount.load(ordering: .relaxed) }
 
     /// The number of slots, or `Int.max` without a limit.
     package var capacity: Int { self.limit.load(ordering: .relaxed) }
@@ -26,9 +26,9 @@ package final class SlotCounter: Sendable {
     /// Acquires a slot; false when there is none.
     package func acquire() -> Bool {
         let limit = self.limit.load(ordering: .relaxed)
-        var seen = self.taken.load(ordering: .relaxed)
+        var seen = self.usedCount.load(ordering: .relaxed)
         while seen < limit {
-            let (isTaken, now) = self.taken.weakCompareExchange(
+            let (isTaken, now) = self.usedCount.weakCompareExchange(
                 expected: seen,
                 desired: seen + 1,
                 ordering: .relaxed
@@ -40,10 +40,10 @@ package final class SlotCounter: Sendable {
     }
 
     /// Acquires a slot even beyond the limit, for a resource that already exists.
-    package func forceAcquire() { self.taken.wrappingAdd(1, ordering: .relaxed) }
+    package func forceAcquire() { self.usedCount.wrappingAdd(1, ordering: .relaxed) }
 
     package func release() {
-        let left = self.taken.wrappingSubtract(1, ordering: .relaxed).newValue
+        let left = self.usedCount.wrappingSubtract(1, ordering: .relaxed).newValue
         assert(left >= 0, "more slots were released than acquired")
     }
 

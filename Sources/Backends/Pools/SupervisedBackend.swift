@@ -18,18 +18,18 @@ package struct SupervisedBackend: Sendable {
     /// The local health checker, or nil while this node does not check the backend.
     var checker: HealthChecker?
     package var checkCounts = HealthCheckCounters()
-    var overload = OverloadDetector()
+    var overloadDetector = OverloadDetector()
     /// When the backend last passed a local health check.
     @Boxed package var passedCheckAt: Duration?
-    package var causes = DownCauses()
+    package var downCauses = DownCauses()
     package var overrides = BackendOverrides()
     /// Nil until the backend first reaches the failure threshold.
     @Boxed var ejection: PassiveEjection?
     /// When the ejection limit was last logged for this backend.
-    @Boxed var limitLoggedAt: Duration?
+    @Boxed var ejectionLimitLoggedAt: Duration?
     /// The request totals at the last success rate update.
-    var totals: BackendLoad.Totals
-    var successFactor = SuccessFactor()
+    var lastRequestTotals: BackendLoad.Totals
+    var successFactor = SuccessRateWeightFactor()
 
     // MARK: As of the current snapshot
 
@@ -71,12 +71,12 @@ package struct SupervisedBackend: Sendable {
         self = former ?? SupervisedBackend(index, in: backendList, joinedAt: joinedAt)
         self.entry = (backendList.configured, index)
         self.verdict = Self.verdict(former: former, rules: rules, isAdded: former != nil || joinedAt != nil)
-        if self.verdict?.state != .down { self.causes.cameUp() }
+        if self.verdict?.state != .down { self.downCauses.clearCheckFailure() }
         if !rules.canEject {
             self.ejection = nil
-            self.causes.ejectionEnded()
+            self.downCauses.clearEjection()
         }
-        self.causes.setUnresolved(self.isUnresolved, now: rules.now)
+        self.downCauses.setUnresolved(self.isUnresolved, now: rules.now)
     }
 
     /// Creates the record of a new backend.
@@ -84,7 +84,7 @@ package struct SupervisedBackend: Sendable {
         self.entry = (backendList.configured, index)
         self.shared = backendList.backends[index]
         self.joinedAt = joinedAt
-        self.totals = self.shared.load.totals
+        self.lastRequestTotals = self.shared.load.totals
     }
 
     private static func verdict(former: SupervisedBackend?, rules: PoolContext, isAdded: Bool) -> ClusterHealthState? {
@@ -129,7 +129,7 @@ extension SupervisedBackend {
     /// Whether only other members report the backend as up, as at startup.
     ///
     /// This node may be unable to reach it.
-    var isUnverifiedUp: Bool { self.verdict.map { $0.state == .up && !$0.isReached } ?? false }
+    var isUnverifiedUp: Bool { self.verdict.map { $0.state == .up && !$0.wasReachedLocally } ?? false }
 
     var condition: BackendCondition {
         BackendCondition(
@@ -168,25 +168,25 @@ extension SupervisedBackend {
     ///
     /// The failure streak is checked too, because it also counts error statuses.
     private var isOverloaded: Bool {
-        self.overload.isOverloaded && self.shared.streak.count < OverloadDetector.failureLimit
+        self.overloadDetector.isOverloaded && self.shared.failureStreak.count < OverloadDetector.failureLimit
     }
 
     /// Compares a finished health check with the outcome of the requests since the previous one.
     mutating func checkEnded(timeout: OverloadDetector.Timeout?, now: Duration) {
         self.collectSuccess(now: now)
-        self.overload.checkEnded(timeout: timeout, failedRequests: self.shared.takeFailedRequests())
+        self.overloadDetector.checkEnded(timeout: timeout, failedRequests: self.shared.takeFailedRequests())
     }
 
     private mutating func collectSuccess(now: Duration) {
-        guard self.verdict != nil, self.shared.streak.takeSuccess() else { return }
-        self.verdict?.requestsSucceeded(now: now)
-        self.overload.requestSucceeded()
+        guard self.verdict != nil, self.shared.failureStreak.takeSuccess() else { return }
+        self.verdict?.recordRequestSuccess(now: now)
+        self.overloadDetector.requestSucceeded()
     }
 
     /// The time of the backend's next timer-driven change, if any.
     func nextEvent(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
         let step = slowStart?.nextStep(upSince: self.rampStart, now: now)
-        return .earlier(self.ejection?.until, .earlier(self.verdict?.nextEvent, step))
+        return .earlier(self.ejection?.until, .earlier(self.verdict?.nextTickAt, step))
     }
 
     /// Returns the backend's entry for the load balancing table.
@@ -201,23 +201,27 @@ extension SupervisedBackend {
             isNear: isNear
         )
         choice.keepsSessions = self.keepsSessions
-        choice.backup = self.configured.backup
+        choice.backupTier = self.configured.backup
         return choice
     }
 
     /// Updates the success rate and returns whether the backend's traffic share changed.
     mutating func updateSuccessRate() -> Bool {
-        let totals = self.shared.load.totals
-        let failed = totals.failed &- self.totals.failed
-        let ended = totals.ended &- self.totals.ended
-        self.totals = totals
+        let lastRequestTotals = self.shared.load.totals
+        let failed = lastRequestTotals.failureCount &- self.lastRequestTotals.failureCount
+        let ended = lastRequestTotals.completedCount &- self.lastRequestTotals.completedCount
+        self.lastRequestTotals = lastRequestTotals
         return self.successFactor.tick(successes: ended - failed, failures: failed)
     }
 
     /// Whether requests are in flight or have finished since the last success rate update.
-    var hasRecentTraffic: Bool { self.shared.load.inFlight > 0 || self.shared.load.totals.ended != self.totals.ended }
+    var hasRecentTraffic: Bool {
+        self.shared.load.inFlight > 0 || self.shared.load.totals.completedCount != self.lastRequestTotals.completedCount
+    }
 
-    mutating func resetSuccessRate() { (self.totals, self.successFactor) = (self.shared.load.totals, SuccessFactor()) }
+    mutating func resetSuccessRate() {
+        (self.lastRequestTotals, self.successFactor) = (self.shared.load.totals, SuccessRateWeightFactor())
+    }
 
     /// Applies an event to the backend's health state; returns nil if the pool has no health check.
     mutating func updateVerdict(

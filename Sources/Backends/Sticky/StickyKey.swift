@@ -16,7 +16,7 @@ struct StickyKey: Sendable {
         /// The tag of the session's backend.
         var tag: Tag
         /// When the cookie was issued, in Unix seconds.
-        var issued: UInt32
+        var issuedAt: UInt32
     }
 
     /// The size in bytes of a cookie's content and signature.
@@ -44,7 +44,7 @@ struct StickyKey: Sendable {
 
     /// The bytes of a signed cookie, to be written in base64url.
     func seal(_ content: Content) -> [UInt8] {
-        let plain = content.tag.bytes + Self.bytes(of: content.issued)
+        let plain = content.tag.bytes + Self.bytes(of: content.issuedAt)
         return plain + self.hmac.authenticationCode(of: [1] + plain).prefix(Self.macLength)
     }
 
@@ -54,8 +54,8 @@ struct StickyKey: Sendable {
         let plain = Array(sealed.prefix(Tag.length + 4))
         let expected = self.hmac.authenticationCode(of: [1] + plain).prefix(Self.macLength)
         guard constantTimeEqual(Array(expected), Array(sealed.suffix(Self.macLength))) else { return nil }
-        let issued = plain[Tag.length...].reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
-        return Content(tag: Tag(bytes: Array(plain.prefix(Tag.length))), issued: issued)
+        let issuedAt = plain[Tag.length...].reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
+        return Content(tag: Tag(bytes: Array(plain.prefix(Tag.length))), issuedAt: issuedAt)
     }
 
     private static func bytes(of number: UInt32) -> [UInt8] {

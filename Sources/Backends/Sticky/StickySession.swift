@@ -43,7 +43,7 @@ package struct StickySession {
     /// several addresses.
     package var entryBackends: [Int] = []
     /// When Apus issued the cookie, in Unix seconds.
-    var issued: UInt32 = 0
+    var issuedAt: UInt32 = 0
     package var result = Result.new
     /// The hash key that selects the same fallback backend on every node.
     ///
@@ -61,7 +61,7 @@ package struct StickySession {
     ///
     /// Their cookies differ only by issue time, so the client address is included.
     package func key(of client: RequestClient) -> UInt64 {
-        let values = (client.address?.high ?? 0, client.address?.low ?? 0, UInt64(issued))
+        let values = (client.address?.high ?? 0, client.address?.low ?? 0, UInt64(issuedAt))
         return withUnsafeBytes(of: values) { XXH64.hash($0) }
     }
 }

@@ -10,9 +10,9 @@ package final class StickyTable: Sendable {
     /// The maximum number of same-named cookies examined.
     ///
     /// Other hosts of the domain may have set some too.
-    private static let candidatesMax = 4
+    private static let maxCandidates = 4
     /// The maximum number of removed backends' tags that are remembered.
-    private static let removedTagsMax = 1_024
+    private static let maxRemovedTags = 1_024
     /// The time within which all nodes of a cluster learn of a new backend.
     private static let propagationSeconds: UInt32 = 60
 
@@ -22,9 +22,9 @@ package final class StickyTable: Sendable {
     package let nameHashes: [UInt64]
     private let keys: [StickyKey]
     /// For each key, the backend index by tag.
-    private let backends: [[StickyKey.Tag: Int]]
+    private let backendIndexByTag: [[StickyKey.Tag: Int]]
     /// For each key, the backend indices of a configuration entry by the entry's tag.
-    private let entries: [[StickyKey.Tag: [Int]]]
+    private let entryBackendsByTag: [[StickyKey.Tag: [Int]]]
     /// For each backend, its tag under each key.
     private let tags: [[StickyKey.Tag]]
     /// The same tags by backend name.
@@ -33,7 +33,7 @@ package final class StickyTable: Sendable {
     private let removedTags: Set<StickyKey.Tag>
     private let ring: KeyRing
     /// Whether other nodes have the pool too, and may know of backends sooner.
-    private let isShared: Bool
+    private let isClustered: Bool
     /// The cookie's lifetime in seconds, or nil for a session cookie.
     private let lifetime: UInt32?
     private let attributes: Attributes
@@ -52,9 +52,9 @@ package final class StickyTable: Sendable {
     init(
         _ sticky: StickySettings,
         pool: String,
-        backends: [Pool.Backend],
+        backendIndexByTag: [Pool.Backend],
         ring: KeyRing,
-        isShared: Bool = false,
+        isClustered: Bool = false,
         previous: StickyTable? = nil
     ) {
         self.kind = sticky.kind
@@ -75,28 +75,29 @@ package final class StickyTable: Sendable {
         let keys = ring.keys.map { StickyKey(secret: $0.secret, pool: pool, cookie: name) }
         self.keys = keys
         self.ring = ring
-        self.isShared = isShared
+        self.isClustered = isClustered
         let before = previous?.ring == ring && previous?.name == self.name ? previous : nil
-        let tags = backends.map { backend in
+        let tags = backendIndexByTag.map { backend in
             before?.tagsByName[backend.name] ?? keys.map { $0.tag(of: backend.name) }
         }
         self.tags = tags
-        let tagsByName = Dictionary(zip(backends.map(\.name), tags), uniquingKeysWith: { first, _ in first })
+        let tagsByName = Dictionary(zip(backendIndexByTag.map(\.name), tags), uniquingKeysWith: { first, _ in first })
         self.tagsByName = tagsByName
-        self.backends = keys.indices.map { key in
+        self.backendIndexByTag = keys.indices.map { key in
             Dictionary(tags.enumerated().map { ($1[key], $0) }, uniquingKeysWith: { first, _ in first })
         }
-        let entries = Dictionary(grouping: backends.indices.filter { backends[$0].entry != nil }) { index in
-            backends[index].entry ?? ""
+        let entries = Dictionary(grouping: backendIndexByTag.indices.filter { backendIndexByTag[$0].entry != nil }) {
+            index in
+            backendIndexByTag[index].entry ?? ""
         }
-        self.entries = keys.map { key in
+        self.entryBackendsByTag = keys.map { key in
             Dictionary(entries.map { (key.tag(of: $0), $1) }, uniquingKeysWith: { first, _ in first })
         }
         let left = before?.tagsByName.filter { tagsByName[$0.key] == nil }.flatMap(\.value) ?? []
         let removedTags = (before?.removedTags ?? []).union(left).subtracting(tags.joined())
         self.removedTags =
-            removedTags.count <= Self.removedTagsMax ? removedTags : Set(left.prefix(Self.removedTagsMax))
-        self.nameHashes = backends.map { backend in
+            removedTags.count <= Self.maxRemovedTags ? removedTags : Set(left.prefix(Self.maxRemovedTags))
+        self.nameHashes = backendIndexByTag.map { backend in
             Array(backend.name.utf8).withUnsafeBytes { XXH64.hash($0) }
         }
     }
@@ -130,7 +131,7 @@ package final class StickyTable: Sendable {
                 guard self.name.withUnsafeBytes({ pair.hasName($0) }) else { continue }
                 session.hasCookie = true
                 candidates += 1
-                guard candidates <= Self.candidatesMax, session.backend == nil else { continue }
+                guard candidates <= Self.maxCandidates, session.backend == nil else { continue }
                 self.readCookie(at: pair.value, now: now, &session)
             }
         }
@@ -158,8 +159,8 @@ package final class StickyTable: Sendable {
         for (index, key) in self.keys.enumerated() {
             guard let content = key.open(sealed) else { continue }
             // Another node's clock may be ahead.
-            let age = now > content.issued ? now - content.issued : 0
-            session.issued = content.issued
+            let age = now > content.issuedAt ? now - content.issuedAt : 0
+            session.issuedAt = content.issuedAt
             if let lifetime = self.lifetime {
                 guard age <= lifetime else { return }
                 session.needsRenewal = age >= lifetime / 2
@@ -167,7 +168,7 @@ package final class StickyTable: Sendable {
             if index > 0 { session.needsRenewal = true }
             self.resolve(content.tag, &session, keys: index...index)
             let mayBeNewBackend =
-                self.isShared && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
+                self.isClustered && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
             if session.result == .removed, mayBeNewBackend {
                 session.isKnownElsewhere = true
                 // The same key on all nodes that do not know the backend.
@@ -180,13 +181,13 @@ package final class StickyTable: Sendable {
     /// Looks up the backend for a tag and records the result in `session`.
     private func resolve(_ tag: StickyKey.Tag, _ session: inout StickySession, keys: ClosedRange<Int>? = nil) {
         for index in keys ?? 0...(self.keys.count - 1) {
-            guard let backend = self.backends[index][tag] else { continue }
+            guard let backend = self.backendIndexByTag[index][tag] else { continue }
             session.backend = backend
             session.result = .kept
             return
         }
         for index in keys ?? 0...(self.keys.count - 1) {
-            guard let entry = self.entries[index][tag] else { continue }
+            guard let entry = self.entryBackendsByTag[index][tag] else { continue }
             session.entryBackends = entry
             session.result = .kept
             return
@@ -224,7 +225,7 @@ package final class StickyTable: Sendable {
     ///
     /// `domain` comes from ``domain(for:)``.
     package func responseHeaders(backend: Int, now: UInt32, isSecure: Bool, domain: [UInt8] = []) -> [UInt8] {
-        let sealed = self.keys[0].seal(StickyKey.Content(tag: self.tags[backend][0], issued: now))
+        let sealed = self.keys[0].seal(StickyKey.Content(tag: self.tags[backend][0], issuedAt: now))
         let attributes = isSecure ? self.attributes.secure : self.attributes.plain
         return Array("Set-Cookie: ".utf8) + self.name + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url) + domain
             + attributes + Array("Cache-Control: private\r\n".utf8)

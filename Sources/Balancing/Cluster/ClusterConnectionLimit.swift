@@ -22,7 +22,7 @@ package struct ClusterConnectionLimit: Sendable {
     package init() {}
 
     /// Records the in-flight count that this node reported to its peers.
-    package mutating func publish(_ inFlight: Int) {
+    package mutating func recordReported(_ inFlight: Int) {
         reported = (inFlight, reported.last)
     }
 

@@ -4,11 +4,11 @@ extension WaterFilling {
         /// Whether the member accepts new work.
         ///
         /// While it drains, only its counts matter.
-        package var takesWork: Bool
+        package var acceptsWork: Bool
 
-        package init(name: String, takesWork: Bool = true) {
+        package init(name: String, acceptsWork: Bool = true) {
             self.name = name
-            self.takesWork = takesWork
+            self.acceptsWork = acceptsWork
         }
     }
 }
@@ -18,9 +18,9 @@ struct PeerLoads: Sendable {
     /// One member's latest numbers.
     private struct Entry: Sendable {
         let name: String
-        /// In-flight counts by position in the ``TierLayout``; empty before the first report.
+        /// In-flight counts by position in the ``ZoneTierLayout``; empty before the first report.
         var counts: [SIMD8<Float>] = []
-        var rate: Float = 0
+        var arrivalRate: Float = 0
         /// When the last report came.
         var receivedAt: Duration?
         /// The share of the member's exchanges that go to backends in this node's zone.
@@ -30,49 +30,49 @@ struct PeerLoads: Sendable {
     /// The largest accepted count.
     ///
     /// A `Float` represents every integer up to it exactly.
-    private static let countMax = 1 << 24
+    private static let maxCount = 1 << 24
     /// The highest rate that is accepted.
-    private static let rateMax = 1e9
+    private static let maxRate = 1e9
 
     private var entries: [Entry] = []
     /// The sum of the latest reported counts at each position, regardless of age.
-    private(set) var sums: [SIMD8<Float>]
-    private var indices: [String: Int] = [:]
+    private(set) var reportedTotals: [SIMD8<Float>]
+    private var indicesByName: [String: Int] = [:]
 
     init(vectorCount: Int) {
-        sums = Array(repeating: .zero, count: vectorCount)
+        reportedTotals = Array(repeating: .zero, count: vectorCount)
     }
 
     /// Inherits the reports for a previous backend list, whose vectors `carry` converts to the new layout.
     mutating func inheritState(from old: PeerLoads, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
-        indices = old.indices
+        indicesByName = old.indicesByName
         entries = old.entries.map { entry in
             var entry = entry
             // A report for an empty backend list has no counts, but still applies to the new backends.
             if entry.receivedAt != nil { entry.counts = carry(entry.counts) }
             return entry
         }
-        recount()
+        recomputeTotals()
     }
 
     /// Drops members that are not alive any more, and adds new ones.
     mutating func retain(_ live: [WaterFilling.Member]) {
         entries = live.map { member in
-            indices[member.name].map { entries[$0] } ?? Entry(name: member.name)
+            indicesByName[member.name].map { entries[$0] } ?? Entry(name: member.name)
         }
-        indices = Dictionary(entries.enumerated().map { ($1.name, $0) }, uniquingKeysWith: { first, _ in first })
-        recount()
+        indicesByName = Dictionary(entries.enumerated().map { ($1.name, $0) }, uniquingKeysWith: { first, _ in first })
+        recomputeTotals()
     }
 
     /// Drops the reports of one member.
-    mutating func forget(_ member: String) {
-        if let slot = indices[member] { entries[slot] = Entry(name: member) }
-        recount()
+    mutating func dropReports(_ member: String) {
+        if let slot = indicesByName[member] { entries[slot] = Entry(name: member) }
+        recomputeTotals()
     }
 
-    private mutating func recount() {
-        for number in sums.indices {
-            sums[number] = entries.reduce(.zero) { $1.counts.isEmpty ? $0 : $0 + $1.counts[number] }
+    private mutating func recomputeTotals() {
+        for number in reportedTotals.indices {
+            reportedTotals[number] = entries.reduce(.zero) { $1.counts.isEmpty ? $0 : $0 + $1.counts[number] }
         }
     }
 
@@ -81,11 +81,11 @@ struct PeerLoads: Sendable {
         _ report: WaterFilling.Report,
         from member: String,
         now: Duration,
-        layout: TierLayout,
+        layout: ZoneTierLayout,
         rates: [SIMD8<Float>],
         remoteInFlight: inout [SIMD8<Float>]
     ) {
-        guard let slot = indices[member] else { return }
+        guard let slot = indicesByName[member] else { return }
         if entries[slot].counts.isEmpty {
             entries[slot].counts = Array(repeating: .zero, count: layout.vectorCount)
         }
@@ -94,22 +94,22 @@ struct PeerLoads: Sendable {
             // Rounding must not make the estimate negative.
             let rest = remoteInFlight[number] - entries[slot].counts[number] * exponential(rates[number] * -max(0, age))
             remoteInFlight[number] = rest.replacing(with: 0, where: rest .< 0)
-            sums[number] -= entries[slot].counts[number]
+            reportedTotals[number] -= entries[slot].counts[number]
         }
         for count in report.counts where layout.positions.indices.contains(count.backend) {
             let position = layout.positions[count.backend]
-            entries[slot].counts[position / 8][position % 8] = Float(min(max(0, count.inFlight), Self.countMax))
+            entries[slot].counts[position / 8][position % 8] = Float(min(max(0, count.inFlight), Self.maxCount))
         }
         for number in remoteInFlight.indices {
             remoteInFlight[number] += entries[slot].counts[number]
-            sums[number] += entries[slot].counts[number]
+            reportedTotals[number] += entries[slot].counts[number]
         }
-        if let rate = report.arrivalRate, rate >= 0 { entries[slot].rate = Float(min(rate, Self.rateMax)) }
+        if let rate = report.arrivalRate, rate >= 0 { entries[slot].arrivalRate = Float(min(rate, Self.maxRate)) }
         entries[slot].receivedAt = now
         entries[slot].nearShare = Self.nearShare(entries[slot].counts, layout: layout)
     }
 
-    private static func nearShare(_ counts: [SIMD8<Float>], layout: TierLayout) -> Float {
+    private static func nearShare(_ counts: [SIMD8<Float>], layout: ZoneTierLayout) -> Float {
         guard layout.tiers.count > 1 else { return 1 }
         let sums = layout.tiers.map { vectors in vectors.reduce(Float(0)) { $0 + counts[$1].sum() } }
         let total = sums[0] + sums[1]
@@ -133,13 +133,13 @@ struct PeerLoads: Sendable {
     }
 
     /// Estimates the in-flight work that peers have sent to each tier since their last reports.
-    func unreported(hold: Float, now: Duration) -> (near: Float, far: Float) {
+    func estimateUnreportedLoad(hold: Float, now: Duration) -> (near: Float, far: Float) {
         guard hold > 0 else { return (0, 0) }
         var sums: (near: Float, far: Float) = (0, 0)
         for entry in entries {
             guard let at = entry.receivedAt else { continue }
             let age = Float(max(.zero, now - at) / .seconds(1))
-            let sent = entry.rate * hold * (1 - exponential(-age / hold))
+            let sent = entry.arrivalRate * hold * (1 - exponential(-age / hold))
             sums.near += sent * entry.nearShare
             sums.far += sent * (1 - entry.nearShare)
         }

@@ -15,17 +15,17 @@
 /// ``BackendLoad/end(nanoseconds:isFailure:)``, from which hold times and arrival rates follow.
 package struct PoolCoordinator: Sendable {
     /// The targets and limits that this pool's ``PickTable`` reads.
-    package let board: SharedTargets
+    package let loadTargets: SharedLoadTargets
     /// The state of the algorithm.
     package private(set) var policy: WaterFilling
     private var backends: [PickTable.Backend]
     private var limits: [ClusterConnectionLimit]
     /// Backends that have a `max_connections`.
-    private var limited: [Int] = []
+    private var limitedBackendIndices: [Int] = []
     private var localInFlight: [Int]
-    private var seen: [BackendLoad.Totals]
+    private var lastTotals: [BackendLoad.Totals]
     /// The total number of picks as of the last report.
-    private var arrivals: Int
+    private var picksAtLastReport: Int
     /// Whether this node had nothing in flight at the last refresh, and nothing had ended since the previous one.
     package private(set) var isIdle = true
     private var hadWork = false
@@ -40,16 +40,16 @@ package struct PoolCoordinator: Sendable {
         constants: WaterFilling.Constants = WaterFilling.Constants()
     ) {
         let isNear = backends.map(\.isNear)
-        policy = WaterFilling(node: node, backends: backends.map(\.name), isNear: isNear, constants: constants)
-        board = SharedTargets(policy.layout)
+        policy = WaterFilling(nodeName: node, backends: backends.map(\.name), isNear: isNear, constants: constants)
+        loadTargets = SharedLoadTargets(policy.layout)
         self.backends = backends
         limits = backends.map { _ in ClusterConnectionLimit() }
         localInFlight = backends.map(\.load.inFlight)
-        seen = backends.map(\.load.totals)
-        arrivals = 0
-        arrivals = picks
+        lastTotals = backends.map(\.load.totals)
+        picksAtLastReport = 0
+        picksAtLastReport = totalPicks
         setBackends(backends)
-        writeTies()
+        writeTieBreakers()
     }
 
     // MARK: Input
@@ -60,9 +60,9 @@ package struct PoolCoordinator: Sendable {
     package mutating func setBackends(_ backends: [PickTable.Backend]) {
         self.backends = backends
         policy.setWeights(backends.map { $0.isUsable ? $0.effectiveWeight : 0 })
-        limited = backends.indices.filter { backends[$0].maxConnections != nil }
+        limitedBackendIndices = backends.indices.filter { backends[$0].maxConnections != nil }
         for (index, backend) in backends.enumerated() where backend.maxConnections == nil {
-            board.write(limit: .max, of: index)
+            loadTargets.write(limit: .max, of: index)
         }
         writeLimits()
     }
@@ -79,13 +79,13 @@ package struct PoolCoordinator: Sendable {
     ) {
         for (index, oldIndex) in indices.enumerated() {
             guard let oldIndex else { continue }
-            (limits[index], localInFlight[index], seen[index]) = (
-                old.limits[oldIndex], old.localInFlight[oldIndex], old.seen[oldIndex]
+            (limits[index], localInFlight[index], lastTotals[index]) = (
+                old.limits[oldIndex], old.localInFlight[oldIndex], old.lastTotals[oldIndex]
             )
         }
         policy.inheritState(from: old.policy, indices: indices)
         // Picks since the last report have not been reported yet.
-        arrivals = picks &- max(0, old.picks &- old.arrivals)
+        picksAtLastReport = totalPicks &- max(0, old.totalPicks &- old.picksAtLastReport)
         hadWork = old.hadWork || !old.isIdle
         setMembers(members)
         refresh(now: now)
@@ -93,7 +93,7 @@ package struct PoolCoordinator: Sendable {
     }
 
     /// The total picks of the current backends when the counters were last read.
-    private var picks: Int { zip(localInFlight, seen).reduce(0) { $0 &+ $1.0 &+ $1.1.ended } }
+    private var totalPicks: Int { zip(localInFlight, lastTotals).reduce(0) { $0 &+ $1.0 &+ $1.1.completedCount } }
 
     /// Sets the live members, with or without this node, and drops all other members' reports.
     ///
@@ -101,14 +101,14 @@ package struct PoolCoordinator: Sendable {
     @discardableResult
     package mutating func setMembers(_ members: [WaterFilling.Member]) -> Bool {
         policy.setMembers(members)
-        writeTies()
+        writeTieBreakers()
         return writeLimits()
     }
 
     /// Drops the reports of a restarted member and returns whether a backend's limit rose.
     @discardableResult
-    package mutating func forget(_ member: String) -> Bool {
-        policy.forget(member)
+    package mutating func dropReports(_ member: String) -> Bool {
+        policy.dropReports(member)
         return writeLimits()
     }
 
@@ -125,7 +125,7 @@ package struct PoolCoordinator: Sendable {
     ///
     /// Call this on every refresh: until all members have rotated, several prefer the same backends.
     package mutating func rotateRanks(wallClockMilliseconds: UInt64) {
-        if policy.rotateRanks(wallClockMilliseconds: wallClockMilliseconds) { writeTies() }
+        if policy.rotateRanks(wallClockMilliseconds: wallClockMilliseconds) { writeTieBreakers() }
     }
 
     // MARK: Results
@@ -133,10 +133,10 @@ package struct PoolCoordinator: Sendable {
     /// Returns this node's report on every backend, and whether a backend's limit rose.
     package mutating func publish(now: Duration) -> (report: WaterFilling.Report, hasMoreRoom: Bool) {
         readCounters()
-        let total = picks
-        let report = policy.publish(own: localInFlight, arrivals: max(0, total &- arrivals), now: now)
-        arrivals = total
-        for index in limited { limits[index].publish(localInFlight[index]) }
+        let total = totalPicks
+        let report = policy.publish(own: localInFlight, arrivals: max(0, total &- picksAtLastReport), now: now)
+        picksAtLastReport = total
+        for index in limitedBackendIndices { limits[index].recordReported(localInFlight[index]) }
         return (report, writeLimits())
     }
 
@@ -152,11 +152,11 @@ package struct PoolCoordinator: Sendable {
             let (targets, left) = (policy.targetVectors, policy.remoteInFlightVectors)
             for number in targets.indices {
                 // 1 / 0 is infinity, which is the right score for a backend without a share.
-                board.block(number).writeReciprocals(1 / targets[number])
-                board.block(number).writeRemaining(left[number])
+                loadTargets.block(number).writeReciprocals(1 / targets[number])
+                loadTargets.block(number).writePeerInFlight(left[number])
             }
         }
-        board.write(isCoordinated: policy.isCoordinated, nodeCount: policy.nodeCount)
+        loadTargets.write(isCoordinated: policy.isCoordinated, nodeCount: policy.nodeCount)
         return policy.isCoordinated == wasCoordinated ? false : writeLimits()
     }
 
@@ -165,31 +165,36 @@ package struct PoolCoordinator: Sendable {
         for index in backends.indices {
             localInFlight[index] = max(0, backends[index].load.inFlight)
             let totals = backends[index].load.totals
-            let (ended, held) = (totals.ended &- seen[index].ended, totals.nanoseconds &- seen[index].nanoseconds)
+            let (ended, held) = (
+                totals.completedCount &- lastTotals[index].completedCount,
+                totals.nanoseconds &- lastTotals[index].nanoseconds
+            )
             if ended > 0 { policy.recordHold(backend: index, seconds: Double(held) * 1e-9, count: ended) }
             if ended > 0 || localInFlight[index] > 0 { hadWork = true }
-            seen[index] = totals
+            lastTotals[index] = totals
         }
     }
 
     @discardableResult
     private func writeLimits() -> Bool {
         var hasMoreRoom = false
-        for index in limited {
+        for index in limitedBackendIndices {
             guard let max = backends[index].maxConnections else { continue }
             let limit = limits[index].limit(
                 max: max,
-                others: policy.reported(index),
+                others: policy.reportedPeerInFlight(index),
                 nodes: policy.nodeCount,
                 isKnown: policy.isCoordinated
             )
-            if board.write(limit: Int32(clamping: limit), of: index) { hasMoreRoom = true }
+            if loadTargets.write(limit: Int32(clamping: limit), of: index) { hasMoreRoom = true }
         }
         return hasMoreRoom
     }
 
-    private func writeTies() {
-        let ties = policy.ranks.map { TieBreaker.tie(Float($0) / Float(policy.nodeCount)) }
-        for (number, vector) in board.layout.vectors(ties).enumerated() { board.block(number).writeTies(vector) }
+    private func writeTieBreakers() {
+        let ties = policy.tieBreakRanks.map { TieBreaker.tie(Float($0) / Float(policy.nodeCount)) }
+        for (number, vector) in loadTargets.layout.vectors(ties).enumerated() {
+            loadTargets.block(number).writeTieBreakers(vector)
+        }
     }
 }

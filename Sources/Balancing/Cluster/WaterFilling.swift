@@ -11,7 +11,7 @@
 ///     p[s] = max(0, w[s] * level - (R[s] + a)) / M, the level being such that all p sum to 1
 ///
 /// and a pick takes the backend with the least `(own[s] + tie((rank[s] + U(0, 1)) / N)) / p[s]`, where the ranks
-/// (``MemberRanks``) keep nodes from breaking ties alike, and ``TieBreaker`` lets idle backends win in the proportion of `p`.
+/// (``TieBreakRanks``) keep nodes from breaking ties alike, and ``TieBreaker`` lets idle backends win in the proportion of `p`.
 ///
 /// ## How one node uses it
 ///
@@ -39,9 +39,9 @@ package struct WaterFilling: Sendable {
         /// 50 such nodes the unevenness (max/mean in flight) was 1.57, with it 1.25; in other cases it does no harm.
         package var unreportedLead = Duration.milliseconds(50)
         /// The work that is distributed in addition to what is in flight.
-        package var spare: Float = 1
+        package var extraLoad: Float = 1
         /// The interval between hold time updates.
-        package var holdInterval = Duration.milliseconds(250)
+        package var holdTimeUpdateInterval = Duration.milliseconds(250)
         /// The time over which arrival rates are smoothed.
         package var rateWindow = Duration.seconds(1)
         /// A member's report that is older than this is ignored.
@@ -75,56 +75,56 @@ package struct WaterFilling: Sendable {
         }
     }
 
-    let layout: TierLayout
+    let layout: ZoneTierLayout
     let constants: Constants
-    private let names: [String]
-    private let node: String
+    private let backendNames: [String]
+    private let nodeName: String
     /// Effective weights, 0 for backends that take nothing.
     private var weights: [SIMD8<Float>]
     private var holdTimes: HoldTimeEstimator
-    private var holdsUpdatedAt: Duration?
-    private var others: PeerLoads
+    private var holdTimesUpdatedAt: Duration?
+    private var peerLoads: PeerLoads
     /// The peers' estimated in-flight counts (R), as of `advancedAt`.
     private var remoteInFlight: [SIMD8<Float>]
     private var advancedAt: Duration = .zero
     /// Each backend's existing load (R + a in the formulas above), stored so that a refresh does not allocate.
-    private var filled: [SIMD8<Float>]
-    private var shares: [SIMD8<Float>]
-    private var rate: Double = 0
+    private var existingLoad: [SIMD8<Float>]
+    private var targetShares: [SIMD8<Float>]
+    private var smoothedArrivalRate: Double = 0
     private var publishedAt: Duration?
-    private var order: MemberRanks
+    private var ranking: TieBreakRanks
     private var rotation: UInt64 = 0
 
     /// The number of live members that accept new work, including this node.
     package private(set) var nodeCount = 1
-    /// This node's rank at each backend (``MemberRanks``), by configured index.
-    package private(set) var ranks: [Int]
+    /// This node's rank at each backend (``TieBreakRanks``), by configured index.
+    package private(set) var tieBreakRanks: [Int]
     /// Whether to follow the targets: there are other members, and at least one has reported its counts recently.
     package private(set) var isCoordinated = false
 
     /// Creates the state for a node with no known peers.
     ///
     /// - Parameters:
-    ///   - node: The node's name, unique in the cluster.
+    ///   - nodeName: The node's name, unique in the cluster.
     ///   - backends: The backend names in configured order.
-    ///   - isNear: Whether each backend is in the near tier (``ZonePlan``), or nil without zones.
+    ///   - isNear: Whether each backend is in the near tier (``ZoneTrafficSplit``), or nil without zones.
     ///   - constants: Tuning constants, overridden for evaluations.
-    package init(node: String, backends: [String], isNear: [Bool]? = nil, constants: Constants = Constants()) {
-        layout = TierLayout(isNear: isNear ?? backends.map { _ in true })
+    package init(nodeName: String, backends: [String], isNear: [Bool]? = nil, constants: Constants = Constants()) {
+        layout = ZoneTierLayout(isNear: isNear ?? backends.map { _ in true })
         self.constants = constants
-        self.node = node
-        names = backends
+        self.nodeName = nodeName
+        backendNames = backends
         weights = layout.vectors(backends.map { _ in 1 })
         holdTimes = HoldTimeEstimator(vectorCount: layout.vectorCount)
-        others = PeerLoads(vectorCount: layout.vectorCount)
+        peerLoads = PeerLoads(vectorCount: layout.vectorCount)
         remoteInFlight = Array(repeating: .zero, count: layout.vectorCount)
-        filled = remoteInFlight
-        shares = remoteInFlight
-        ranks = Array(repeating: 0, count: backends.count)
-        order = MemberRanks(of: node, among: [], backends: [])
+        existingLoad = remoteInFlight
+        targetShares = remoteInFlight
+        tieBreakRanks = Array(repeating: 0, count: backends.count)
+        ranking = TieBreakRanks(of: nodeName, among: [], backendNameHashes: [])
     }
 
-    package var count: Int { names.count }
+    package var count: Int { backendNames.count }
 
     // MARK: Input
 
@@ -137,26 +137,26 @@ package struct WaterFilling: Sendable {
 
     /// Sets the live members, with or without this node, and drops all other members' reports.
     package mutating func setMembers(_ members: [Member]) {
-        let live = members.filter { $0.name != node }
-        others.retain(live)
-        let sharing = live.filter(\.takesWork).map(\.name)
+        let live = members.filter { $0.name != nodeName }
+        peerLoads.retain(live)
+        let sharing = live.filter(\.acceptsWork).map(\.name)
         nodeCount = sharing.count + 1
-        order = MemberRanks(of: node, among: sharing, backends: names)
-        ranks = order.ranks(rotation: rotation)
-        recount()
+        ranking = TieBreakRanks(of: nodeName, among: sharing, backendNameHashes: backendNames)
+        tieBreakRanks = ranking.ranks(rotation: rotation)
+        recomputePeerEstimate()
     }
 
     /// The most comparisons that a rotation may cost.
     ///
     /// In larger setups, randomness alone evens out the load.
-    private static let rotationCostMax = 4_096
+    private static let maxRotationCost = 4_096
 
     /// Recomputes the ranks if a new rotation has begun, and returns whether it did.
     mutating func rotateRanks(wallClockMilliseconds: UInt64) -> Bool {
-        let number = wallClockMilliseconds / MemberRanks.rotationMilliseconds(meanHoldSeconds: holdTimes.mean)
-        guard number != rotation, nodeCount > 1, order.cost <= Self.rotationCostMax else { return false }
+        let number = wallClockMilliseconds / TieBreakRanks.rotationMilliseconds(meanHoldSeconds: holdTimes.meanSeconds)
+        guard number != rotation, nodeCount > 1, ranking.comparisonCount <= Self.maxRotationCost else { return false }
         rotation = number
-        ranks = order.ranks(rotation: rotation)
+        tieBreakRanks = ranking.ranks(rotation: rotation)
         return true
     }
 
@@ -169,26 +169,26 @@ package struct WaterFilling: Sendable {
             layout.vectors(values, of: old.layout, indices: indices)
         }
         holdTimes.inheritState(from: old.holdTimes, carry)
-        others.inheritState(from: old.others, carry)
-        (holdsUpdatedAt, advancedAt) = (old.holdsUpdatedAt, old.advancedAt)
-        (rate, publishedAt) = (old.rate, old.publishedAt)
+        peerLoads.inheritState(from: old.peerLoads, carry)
+        (holdTimesUpdatedAt, advancedAt) = (old.holdTimesUpdatedAt, old.advancedAt)
+        (smoothedArrivalRate, publishedAt) = (old.smoothedArrivalRate, old.publishedAt)
     }
 
     /// Drops the reports of a member that has restarted.
-    package mutating func forget(_ member: String) {
-        others.forget(member)
-        recount()
+    package mutating func dropReports(_ member: String) {
+        peerLoads.dropReports(member)
+        recomputePeerEstimate()
     }
 
     /// Applies a member's report, ignoring it unless the member is live.
     package mutating func receive(_ report: Report, from member: String, now: Duration) {
         advance(to: now)
-        others.receive(
+        peerLoads.receive(
             report,
             from: member,
             now: now,
             layout: layout,
-            rates: holdTimes.rates,
+            rates: holdTimes.completionRates,
             remoteInFlight: &remoteInFlight
         )
     }
@@ -204,11 +204,11 @@ package struct WaterFilling: Sendable {
         if let last = publishedAt, now > last {
             let seconds = (now - last) / .seconds(1)
             let weight = min(1, (now - last) / constants.rateWindow)
-            rate += weight * (Double(arrivals) / seconds - rate)
+            smoothedArrivalRate += weight * (Double(arrivals) / seconds - smoothedArrivalRate)
         }
         publishedAt = now
         let counts = own.enumerated().map { Report.Count(backend: $0, inFlight: $1) }
-        return Report(counts: counts, arrivalRate: rate)
+        return Report(counts: counts, arrivalRate: smoothedArrivalRate)
     }
 
     // MARK: Results
@@ -216,17 +216,17 @@ package struct WaterFilling: Sendable {
     /// Recomputes the targets from the local in-flight counts, given in configured order.
     package mutating func refresh(own: [Int], now: Duration) {
         advance(to: now)
-        if let last = holdsUpdatedAt, now - last < constants.holdInterval {
+        if let last = holdTimesUpdatedAt, now - last < constants.holdTimeUpdateInterval {
         } else {
-            holdsUpdatedAt = now
+            holdTimesUpdatedAt = now
             holdTimes.update()
-            recount()
+            recomputePeerEstimate()
         }
-        isCoordinated = nodeCount > 1 && others.hasReport(since: now - constants.staleAfter)
+        isCoordinated = nodeCount > 1 && peerLoads.hasReport(since: now - constants.staleAfter)
         guard isCoordinated else { return }
-        let unseen = others.unreported(hold: holdTimes.mean, now: now + constants.unreportedLead)
+        let unseen = peerLoads.estimateUnreportedLoad(hold: holdTimes.meanSeconds, now: now + constants.unreportedLead)
         for (tier, vectors) in layout.tiers.enumerated() {
-            var mass = constants.spare + constants.unreportedFactor * (tier == 0 ? unseen.near : unseen.far)
+            var mass = constants.extraLoad + constants.unreportedFactor * (tier == 0 ? unseen.near : unseen.far)
             var (held, count) = (Float(0), Float(0))
             for position in vectors.lowerBound * 8..<vectors.upperBound * 8 {
                 let index = layout.indices[position]
@@ -235,13 +235,13 @@ package struct WaterFilling: Sendable {
                 held += remoteInFlight[position / 8][position % 8]
                 count += 1
             }
-            let next = Self.nextRequest(at: (held + mass) / max(1, count))
-            for number in vectors { filled[number] = remoteInFlight[number] + next }
-            let level = WaterLevel.level(mass: mass, held: filled, weights: weights, vectors: vectors)
+            let next = Self.nextRequestFraction(at: (held + mass) / max(1, count))
+            for number in vectors { existingLoad[number] = remoteInFlight[number] + next }
+            let level = WaterFillingSolver.level(mass: mass, held: existingLoad, weights: weights, vectors: vectors)
             for number in vectors {
-                let part = (weights[number] * level - filled[number]) / mass
+                let part = (weights[number] * level - existingLoad[number]) / mass
                 // Negative zero must be replaced too, since its reciprocal would be the best possible score.
-                shares[number] = part.replacing(with: 0, where: .!(part .> 0))
+                targetShares[number] = part.replacing(with: 0, where: .!(part .> 0))
             }
         }
     }
@@ -250,21 +250,21 @@ package struct WaterFilling: Sendable {
     ///
     /// It is 1 under heavy load, since high-weight backends serve the request sooner, and 0 under light load, where
     /// low-weight backends would otherwise starve.
-    static func nextRequest(at load: Float) -> Float { min(1, max(0, (load - 3) / 2)) }
+    static func nextRequestFraction(at load: Float) -> Float { min(1, max(0, (load - 3) / 2)) }
 
     /// The share of this node's work that each backend should get, by configured index; they sum to 1 in each tier.
-    package var targets: [Float] { layout.positions.map { shares[$0 / 8][$0 % 8] } }
+    package var targets: [Float] { layout.positions.map { targetShares[$0 / 8][$0 % 8] } }
 
     /// The peers' estimated in-flight counts, by configured index.
-    package var remaining: [Float] { layout.positions.map { remoteInFlight[$0 / 8][$0 % 8] } }
+    package var estimatedPeerInFlight: [Float] { layout.positions.map { remoteInFlight[$0 / 8][$0 % 8] } }
 
     /// The sum of the peers' last reported counts at a backend's configured index.
-    package func reported(_ backend: Int) -> Int {
+    package func reportedPeerInFlight(_ backend: Int) -> Int {
         let position = layout.positions[backend]
-        return Int(others.sums[position / 8][position % 8])
+        return Int(peerLoads.reportedTotals[position / 8][position % 8])
     }
 
-    var targetVectors: [SIMD8<Float>] { shares }
+    var targetVectors: [SIMD8<Float>] { targetShares }
     /// The peers' estimated in-flight counts, by position.
     var remoteInFlightVectors: [SIMD8<Float>] { remoteInFlight }
 
@@ -274,13 +274,13 @@ package struct WaterFilling: Sendable {
         advancedAt = max(now, advancedAt)
         guard seconds > 0 else { return }
         for number in remoteInFlight.indices {
-            remoteInFlight[number] *= exponential(holdTimes.rates[number] * -seconds)
+            remoteInFlight[number] *= exponential(holdTimes.completionRates[number] * -seconds)
         }
     }
 
     /// Recomputes the peers' estimate from their reports, so that rounding errors do not accumulate.
-    private mutating func recount() {
+    private mutating func recomputePeerEstimate() {
         for number in remoteInFlight.indices { remoteInFlight[number] = .zero }
-        others.add(to: &remoteInFlight, rates: holdTimes.rates, now: advancedAt)
+        peerLoads.add(to: &remoteInFlight, rates: holdTimes.completionRates, now: advancedAt)
     }
 }

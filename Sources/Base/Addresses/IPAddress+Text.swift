@@ -5,9 +5,9 @@ extension IPAddress {
     /// Leading zeros in octets are rejected, since some parsers read them as octal.
     package init?(text: UnsafeRawBufferPointer) {
         guard (2...45).contains(text.count) else { return nil }
-        if let v4 = Self.v4(text[...]) {
+        if let v4 = Self.parseIPv4(text[...]) {
             self.init(v4: v4)
-        } else if let v6 = Self.v6(text) {
+        } else if let v6 = Self.parseIPv6(text) {
             self = v6
         } else {
             return nil
@@ -20,7 +20,7 @@ extension IPAddress {
     }
 
     /// The form used in headers and logs; IPv6 is compressed and has no brackets.
-    package var text: String { self.isIPv4 ? Self.dotted(self.v4) : Self.compressed(self.groups) }
+    package var text: String { self.isIPv4 ? Self.formatIPv4(self.v4) : Self.formatIPv6(self.groups) }
 
     /// The address in IPv6 notation, with IPv4 in its mapped form.
     package var mappedText: String { self.isIPv4 ? "::ffff:\(self.text)" : self.text }
@@ -28,7 +28,7 @@ extension IPAddress {
     // MARK: Writing
 
     /// Formats an IPv4 address; at most 15 characters, so the string does not allocate.
-    private static func dotted(_ v4: UInt32) -> String {
+    private static func formatIPv4(_ v4: UInt32) -> String {
         String(unsafeUninitializedCapacity: 15) { text in
             var count = 0
             func append(_ character: UInt8) {
@@ -51,7 +51,7 @@ extension IPAddress {
     }
 
     /// RFC 5952, section 4.2: the longest run of two or more zero groups, the first of equals, becomes `::`.
-    private static func compressed(_ groups: [UInt16]) -> String {
+    private static func formatIPv6(_ groups: [UInt16]) -> String {
         var best = 0..<0
         var start = 0
         while start < groups.count {
@@ -69,7 +69,7 @@ extension IPAddress {
 
     // MARK: Reading
 
-    private static func v4(_ text: Slice<UnsafeRawBufferPointer>) -> UInt32? {
+    private static func parseIPv4(_ text: Slice<UnsafeRawBufferPointer>) -> UInt32? {
         var address: UInt32 = 0
         var (count, octet) = (0, UInt32?.none)
         for byte in text {
@@ -89,7 +89,7 @@ extension IPAddress {
         return address << 8 | octet
     }
 
-    private static func v6(_ text: UnsafeRawBufferPointer) -> IPAddress? {
+    private static func parseIPv6(_ text: UnsafeRawBufferPointer) -> IPAddress? {
         let colon = UInt8(ascii: ":")
         var groups = SIMD8<UInt16>(repeating: 0)
         var count = 0
@@ -106,7 +106,7 @@ extension IPAddress {
             }
             if offset < text.count, text[offset] == UInt8(ascii: ".") {
                 // The last two groups may be an IPv4 address.
-                guard count < 7, let v4 = self.v4(text[start...]) else { return nil }
+                guard count < 7, let v4 = self.parseIPv4(text[start...]) else { return nil }
                 groups[count] = UInt16(truncatingIfNeeded: v4 >> 16)
                 groups[count + 1] = UInt16(truncatingIfNeeded: v4)
                 count += 2

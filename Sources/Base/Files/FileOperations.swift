@@ -56,7 +56,7 @@ package enum FileOperations {
     }
 
     /// The names of a directory's entries; empty if it cannot be read.
-    package static func names(in directoryPath: String) -> [String] {
+    package static func entryNames(in directoryPath: String) -> [String] {
         guard let directory = opendir(directoryPath) else { return [] }
         defer { closedir(directory) }
         var names: [String] = []

@@ -17,7 +17,7 @@ package enum PercentEncoding {
     }
 
     /// Encodes a URL component, keeping only unreserved characters (RFC 3986 section 2.3).
-    package static func escaped(_ bytes: some Sequence<UInt8>) -> String {
+    package static func encodeURLComponent(_ bytes: some Sequence<UInt8>) -> String {
         var text: [UInt8] = []
         for byte in bytes {
             if byte == UInt8(ascii: "~") || Self.isPlain(byte) && !":[]".utf8.contains(byte) {

@@ -6,7 +6,7 @@ package enum JSONLimits {
     /// Whether a UTF-8 document stays within ``depthLimit`` and has at most `valueLimit` values.
     ///
     /// The syntax is not validated.
-    package static func allow(_ document: some Sequence<UInt8>, valueLimit: Int = .max) -> Bool {
+    package static func isWithinLimits(_ document: some Sequence<UInt8>, valueLimit: Int = .max) -> Bool {
         var (depth, values) = (0, 0)
         var (isInString, isEscaped) = (false, false)
         for byte in document {

@@ -3,7 +3,7 @@ package struct EventRateLimiter: Sendable {
     private let burst: Double
     private let perSecond: Double
     private var tokens: Double
-    private var updated = Duration.zero
+    private var lastRefillTime = Duration.zero
 
     /// Creates a full bucket of `burst` tokens that refills at `perSecond`.
     package init(burst: Double, perSecond: Double) {
@@ -15,9 +15,9 @@ package struct EventRateLimiter: Sendable {
     /// Takes a token and returns true if one is available; `now` is monotonic time.
     package mutating func allow(at now: Duration) -> Bool {
         if tokens < burst {
-            tokens = min(burst, tokens + (now - updated).seconds * perSecond)
+            tokens = min(burst, tokens + (now - lastRefillTime).seconds * perSecond)
         }
-        updated = now
+        lastRefillTime = now
         guard tokens >= 1 else { return false }
         tokens -= 1
         return true

@@ -8,7 +8,7 @@ package struct WallClock {
     /// The RFC 3339 format, to the second: `2026-11-23T06:00:00`.
     package private(set) var timestamp = ""
     /// The Common Log Format: `23/Nov/2026:06:00:00 +0000`.
-    package private(set) var commonTimestamp = ""
+    package private(set) var commonLogTimestamp = ""
 
     /// The strings are empty until ``update()`` is called.
     package init() {}
@@ -70,7 +70,7 @@ package struct WallClock {
         let weekday = Self.days[Int(parts.tm_wday)]
         let month = Self.months[Int(parts.tm_mon)]
         self.httpDate = "\(weekday), \(day) \(month) \(year) \(clock) GMT"
-        self.commonTimestamp = "\(day)/\(month)/\(year):\(clock) +0000"
+        self.commonLogTimestamp = "\(day)/\(month)/\(year):\(clock) +0000"
         self.timestamp = "\(year)-\(digits(parts.tm_mon + 1))-\(day)T\(clock)"
     }
 }

@@ -71,9 +71,9 @@ enum ACMERequestSigner {
     ///   - nonce: An unused nonce from the ACME server.
     ///   - account: The signing account.
     /// - Returns: The JWS as JSON.
-    static func bytes(_ payload: [UInt8], to url: String, nonce: String, by account: ACMEAccountKey) -> [UInt8] {
+    static func signedBody(_ payload: [UInt8], to url: String, nonce: String, by account: ACMEAccountKey) -> [UInt8] {
         let jwk = account.url == nil ? JSONWebKey(account.key) : nil
-        return bytes(payload, Header(jwk: jwk, kid: account.url, nonce: nonce, url: url)) {
+        return signedBody(payload, Header(jwk: jwk, kid: account.url, nonce: nonce, url: url)) {
             account.key.signature(of: $0) ?? []
         }
     }
@@ -88,7 +88,7 @@ enum ACMERequestSigner {
         return ExternalAccountBindingJWS(payload: parts.payload, protected: parts.protected, signature: parts.signature)
     }
 
-    private static func bytes(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> [UInt8] {
+    private static func signedBody(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> [UInt8] {
         CanonicalJSON.encode(parts(payload, header, sign: sign))
     }
 

@@ -7,7 +7,7 @@ struct ACMEClient: Sendable {
     /// The maximum response size in bytes.
     ///
     /// A certificate chain needs a few thousand.
-    private static let sizeMax = 1 << 20
+    private static let maxSize = 1 << 20
     private static let timeout = Duration.seconds(30)
     /// The polling interval for renewal information if the server sends no `Retry-After`.
     private static let renewalInfoInterval = Duration.seconds(6 * 3_600)
@@ -31,7 +31,7 @@ struct ACMEClient: Sendable {
                 headers: request.method == .post ? [("Content-Type", "application/jose+json")] : [],
                 body: request.body,
                 timeout: Self.timeout,
-                sizeMax: Self.sizeMax,
+                maxSize: Self.maxSize,
                 // A nonce is accepted once only, so a request that is sent again cannot take effect twice.
                 isRetryable: true
             )

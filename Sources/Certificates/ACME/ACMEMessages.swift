@@ -108,7 +108,7 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
         }
     }
 
-    private static let messageLengthMax = 300
+    private static let maxMessageLength = 300
 
     var type: String?
     var detail: String?
@@ -153,7 +153,7 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
         let words = text.split { character in
             character.isWhitespace || character.unicodeScalars.contains { $0.properties.generalCategory == .control }
         }
-        return String(words.joined(separator: " ").prefix(messageLengthMax))
+        return String(words.joined(separator: " ").prefix(maxMessageLength))
     }
 }
 

@@ -13,12 +13,12 @@ extension ACMEOrderMachine {
         switch pendingRequest {
         case .directory:
             directory = CanonicalJSON.decode(ACMEDirectory.self, from: response.body)
-            return directory == nil ? handleInvalidResponse(response) : proceed()
+            return directory == nil ? handleInvalidResponse(response) : nextStep()
         case .nonce:
-            return nonce == nil ? retry(after: response.retryAfter, reason: "ACME server sent no nonce") : proceed()
+            return nonce == nil ? retry(after: response.retryAfter, reason: "ACME server sent no nonce") : nextStep()
         case .signed:
             let step = handleSignedResponse(response)
-            if step != nil { (tries, rejectedNonces) = (0, 0) }
+            if step != nil { (failedRequestCount, rejectedNonceCount) = (0, 0) }
             return step ?? handleInvalidResponse(response)
         }
     }
@@ -38,11 +38,11 @@ extension ACMEOrderMachine {
             let isEmailRegistered = response.status == 201 || state?.contact == email.map { ["mailto:\($0)"] }
             registeredEmail = isEmailRegistered ? email : nil
             stage = stageWithAccount
-            return proceed()
+            return nextStep()
         case .contact:
             registeredEmail = email
             stage = stageWithAccount
-            return proceed()
+            return nextStep()
         case .order, .poll, .provision, .finalize:
             guard let state = CanonicalJSON.decode(ACMEOrder.self, from: response.body) else { return nil }
             if case .order = stage {
@@ -58,7 +58,7 @@ extension ACMEOrderMachine {
             return findFailureReason(problem, rest: Array(urls.dropFirst()), otherwise: text)
         case .validate(let urls):
             stage = urls.count > 1 ? .validate(Array(urls.dropFirst())) : .poll
-            return urls.count > 1 ? proceed() : schedulePoll(response)
+            return urls.count > 1 ? nextStep() : schedulePoll(response)
         case .fetch:
             // The caller validates the certificate. Retry on a proxy's page here, so that the order is not wasted.
             let isCertificate = String(decoding: response.body, as: UTF8.self).contains("-----BEGIN CERTIFICATE-----")
@@ -74,10 +74,12 @@ extension ACMEOrderMachine {
     ///
     /// Otherwise tries the next alternate, and finally uses the default.
     private mutating func choose(_ chain: [UInt8], from others: [String]) -> Step {
-        if goal?.chain == nil || CertificateMetadata.topIssuerName(of: chain) == goal?.chain { return .issued(chain) }
+        if orderRequest?.chain == nil || CertificateMetadata.topIssuerName(of: chain) == orderRequest?.chain {
+            return .issued(chain)
+        }
         guard !others.isEmpty else { return .issued(defaultChain) }
         stage = .alternates(others)
-        return proceed()
+        return nextStep()
     }
 
     private mutating func advance(_ state: ACMEOrder, _ response: Response) -> Step? {
@@ -90,12 +92,12 @@ extension ACMEOrderMachine {
                 stage = .poll
                 return schedulePoll(response)
             }
-            guard finalizations < Self.finalizationsMax else {
+            guard finalizeRequestCount < Self.maxFinalizations else {
                 return giveUp("ACME server did not start issuing after finalization")
             }
-            finalizations += 1
+            finalizeRequestCount += 1
             stage = .finalize(url)
-            return proceed()
+            return nextStep()
         case .valid:
             guard let url = state.certificate else {
                 lastServerError = "order is valid but has no certificate URL"
@@ -103,7 +105,7 @@ extension ACMEOrderMachine {
                 return schedulePoll(response)
             }
             stage = .fetch(url)
-            return proceed()
+            return nextStep()
         case .processing:
             stage = .poll
             return schedulePoll(response)
@@ -112,7 +114,7 @@ extension ACMEOrderMachine {
             guard let urls = state.authorizations, !urls.isEmpty else { return nil }
             stage = .authorizations(urls)
             pollCount += 1
-            return pollCount == 1 ? proceed() : schedulePoll(response)
+            return pollCount == 1 ? nextStep() : schedulePoll(response)
         case .invalid:
             if let error = state.error { return challengeFailed(error) }
             let end = state.expires.flatMap { Timestamp.rfc3339($0) == nil ? nil : "; expiry: \($0)" } ?? ""
@@ -126,7 +128,7 @@ extension ACMEOrderMachine {
         if let problem { return challengeFailed(problem) }
         guard !rest.isEmpty else { return fail(text) }
         stage = .failureReasons(rest, otherwise: text)
-        return proceed()
+        return nextStep()
     }
 
     private mutating func advance(_ state: ACMEAuthorization, rest: [String]) -> Step? {
@@ -135,7 +137,7 @@ extension ACMEOrderMachine {
             break
         case .pending:
             guard let (way, challenge) = choose(among: state.challenges ?? []), let token = challenge.token else {
-                let way = goal?.challenge.rawValue ?? "challenge"
+                let way = orderRequest?.challenge.rawValue ?? "challenge"
                 return fail("ACME server offers no \(way) for \(state.identifier.value)")
             }
             if let error = challenge.error { lastServerError = error.text }
@@ -152,7 +154,7 @@ extension ACMEOrderMachine {
             // Some servers validate a challenge again only on request.
             case "pending":
                 if let error = challenge.error {
-                    guard goal?.fallbackChallenge == nil else { return challengeFailed(error) }
+                    guard orderRequest?.fallbackChallenge == nil else { return challengeFailed(error) }
                     return .failed(Failure(text: error.text, isTemporary: true))
                 }
             case "invalid": return challengeFailed(challenge.error ?? ACMEProblem())
@@ -167,7 +169,7 @@ extension ACMEOrderMachine {
         } else {
             stage = .authorizations(rest)
         }
-        return proceed()
+        return nextStep()
     }
 }
 
@@ -183,17 +185,18 @@ extension ACMEOrderMachine {
                 return (begun.proof.challenge, challenge)
             }
         }
-        guard let goal else { return nil }
-        if let first = challenges.first(where: { $0.type == goal.challenge.rawValue }) {
-            return (goal.challenge, first)
+        guard let orderRequest else { return nil }
+        if let first = challenges.first(where: { $0.type == orderRequest.challenge.rawValue }) {
+            return (orderRequest.challenge, first)
         }
-        guard let other = goal.fallbackChallenge, let second = challenges.first(where: { $0.type == other.rawValue })
+        guard let other = orderRequest.fallbackChallenge,
+            let second = challenges.first(where: { $0.type == other.rawValue })
         else {
             return nil
         }
         // The fallback type is now in use, so there is no other left to try.
-        self.goal?.fallbackChallenge = nil
-        if challengeResponses.isEmpty { self.goal?.challenge = other }
+        self.orderRequest?.fallbackChallenge = nil
+        if challengeResponses.isEmpty { self.orderRequest?.challenge = other }
         return (other, second)
     }
 }
@@ -230,27 +233,27 @@ extension ACMEOrderMachine {
         guard let problem, pendingRequest == .signed else { return nil }
         switch problem.kind {
         case "badNonce":
-            rejectedNonces += 1
-            return rejectedNonces <= Self.nonceRetriesMax
-                ? proceed() : retry(after: response.retryAfter, reason: problem.text)
-        case "orderNotReady" where pollCount < Self.nonceRetriesMax:
+            rejectedNonceCount += 1
+            return rejectedNonceCount <= Self.maxNonceRetries
+                ? nextStep() : retry(after: response.retryAfter, reason: problem.text)
+        case "orderNotReady" where pollCount < Self.maxNonceRetries:
             stage = .poll
             return schedulePoll(response)
         case "rateLimited":
             // Without Retry-After, end this attempt rather than retry too early.
             guard response.retryAfter != nil else { return .failed(Failure(text: problem.text, isTemporary: true)) }
             return retry(after: response.retryAfter, reason: problem.text)
-        case _ where stage == .order && goal?.replaces != nil && response.status < 500:
-            goal?.replaces = nil
-            return proceed()
+        case _ where stage == .order && orderRequest?.replaces != nil && response.status < 500:
+            orderRequest?.replaces = nil
+            return nextStep()
         // The account was deleted or closed, or a different CA now serves this URL.
         case "accountDoesNotExist" where !isAccountNew && stage != .account,
             "unauthorized" where !isAccountNew && stage == .order:
-            closedAccount = account.url
+            closedAccountURL = account.url
             account.url = nil
             forgetOrder()
             stage = .account
-            return proceed()
+            return nextStep()
         default: return nil
         }
     }
@@ -258,7 +261,7 @@ extension ACMEOrderMachine {
     /// Fails because the server has closed this key's account or will not create one.
     private mutating func failAccount(_ text: String) -> Step {
         order = nil
-        return .failed(Failure(text: text, closedAccount: closedAccount))
+        return .failed(Failure(text: text, closedAccountURL: closedAccountURL))
     }
 
     /// Retries after an invalid response, such as a proxy's error page.
@@ -272,23 +275,23 @@ extension ACMEOrderMachine {
     ///
     /// Gives up if the delay is too long or after too many attempts.
     private mutating func retry(after delay: Duration?, reason: String) -> Step {
-        tries += 1
-        let wait = max(delay ?? .zero, .milliseconds(500) * (1 << tries))
+        failedRequestCount += 1
+        let wait = max(delay ?? .zero, .milliseconds(500) * (1 << failedRequestCount))
         // The response was lost, so poll the order to see whether it was finalized.
         if case .finalize = stage, pendingRequest == .signed { stage = .poll }
-        guard wait <= Self.waitMax else {
+        guard wait <= Self.maxWait else {
             return .failed(Failure(text: reason, isTemporary: true, retryAfter: delay))
         }
-        guard tries < Self.attemptsMax else { return giveUp(reason) }
+        guard failedRequestCount < Self.maxAttempts else { return giveUp(reason) }
         return .wait(wait)
     }
 
     /// Continues although the server rejected the email address.
     private mutating func skipContactUpdate(_ reason: String) -> Step {
-        emailProblem = reason
-        tries = 0
+        emailRejectionReason = reason
+        failedRequestCount = 0
         stage = stageWithAccount
-        return proceed()
+        return nextStep()
     }
 
     /// Ends this attempt and leaves the order for the next one to resume.
@@ -303,41 +306,42 @@ extension ACMEOrderMachine {
     }
 
     /// Whether the order was placed by an earlier attempt.
-    private var isResumed: Bool { order != nil && order == goal?.order }
+    private var isResumed: Bool { order != nil && order == orderRequest?.order }
 
     /// Handles a failed challenge.
     ///
     /// If the CA did not find the response, places a new order with the fallback challenge type.
     private mutating func challengeFailed(_ problem: ACMEProblem) -> Step {
         let mayTryOtherType = ["connection", "incorrectResponse", "tls", "unauthorized"].contains(problem.kind)
-        guard let goal, let other = goal.fallbackChallenge, mayTryOtherType, finalizations == 0 else {
+        guard let orderRequest, let other = orderRequest.fallbackChallenge, mayTryOtherType, finalizeRequestCount == 0
+        else {
             return fail(problem.text)
         }
-        firstChallengeError = "\(goal.challenge.rawValue): \(problem.text)"
-        self.goal?.challenge = other
-        self.goal?.fallbackChallenge = nil
+        firstChallengeError = "\(orderRequest.challenge.rawValue): \(problem.text)"
+        self.orderRequest?.challenge = other
+        self.orderRequest?.fallbackChallenge = nil
         forgetOrder()
-        return proceed()
+        return nextStep()
     }
 
     /// Fails the order permanently.
     private mutating func fail(_ text: String) -> Step {
         guard isResumed else {
             order = nil
-            let ways = firstChallengeError.map { "\($0); \(goal?.challenge.rawValue ?? ""): " } ?? ""
+            let ways = firstChallengeError.map { "\($0); \(orderRequest?.challenge.rawValue ?? ""): " } ?? ""
             return .failed(Failure(text: ways + text))
         }
         // The order of an earlier attempt may have expired, so a new one is placed.
         forgetOrder()
-        return proceed()
+        return nextStep()
     }
 
     private mutating func forgetOrder() {
         order = nil
-        goal?.order = nil
+        orderRequest?.order = nil
         challengeResponses = []
         isValidationRequested = false
-        (tries, pollCount, finalizations) = (0, 0, 0)
+        (failedRequestCount, pollCount, finalizeRequestCount) = (0, 0, 0)
         lastServerError = nil
         stage = .order
     }

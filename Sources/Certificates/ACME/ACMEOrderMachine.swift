@@ -53,7 +53,7 @@ struct ACMEOrderMachine: Sendable {
         /// The challenge type.
         var challenge = ChallengeType.http
         /// The text of the TXT record `_acme-challenge.NAME`.
-        var record: String { Base64.text(of: SHA256.hash(Array(keyAuthorization.utf8)), as: .url) }
+        var txtRecordValue: String { Base64.text(of: SHA256.hash(Array(keyAuthorization.utf8)), as: .url) }
         /// The key under which members share the response: the type and name for TLS-ALPN-01, otherwise the token.
         var lookupKey: String { challenge == .tls ? "\(challenge.rawValue) \(name)" : token }
     }
@@ -104,7 +104,7 @@ struct ACMEOrderMachine: Sendable {
         /// The delay that the server requested before the next attempt.
         var retryAfter: Duration?
         /// The account's URL, if the server has closed it and a new account is needed.
-        var closedAccount: String?
+        var closedAccountURL: String?
     }
 
     /// The purpose of the next signed request.
@@ -135,15 +135,15 @@ struct ACMEOrderMachine: Sendable {
     enum RequestKind: Sendable { case directory, nonce, signed }
 
     /// The number of consecutive failed requests that ends an attempt.
-    static let attemptsMax = 4
+    static let maxAttempts = 4
     /// The maximum number of retries after `badNonce`.
-    static let nonceRetriesMax = 20
+    static let maxNonceRetries = 20
     /// The longest retry delay.
     ///
     /// If the server asks for more, the attempt ends.
-    static let waitMax = Duration.seconds(20)
+    static let maxWait = Duration.seconds(20)
     /// The maximum number of finalize requests per order.
-    static let finalizationsMax = 10
+    static let maxFinalizations = 10
 
     /// The account, whose ``ACMEAccountKey/url`` is set once it is known.
     var account: ACMEAccountKey
@@ -156,19 +156,19 @@ struct ACMEOrderMachine: Sendable {
     /// Why the server rejected the email address.
     ///
     /// The order continues regardless.
-    var emailProblem: String?
+    var emailRejectionReason: String?
     let binding: ACMEAccountKey.ExternalBinding?
-    var goal: OrderRequest?
+    var orderRequest: OrderRequest?
     var stage: Stage
     var pendingRequest = RequestKind.directory
     var directory: ACMEDirectory?
     var nonce: String?
     /// The number of consecutive failed requests.
-    var tries = 0
-    var rejectedNonces = 0
+    var failedRequestCount = 0
+    var rejectedNonceCount = 0
     /// The number of times the unfinished order was polled.
     var pollCount = 0
-    var finalizations = 0
+    var finalizeRequestCount = 0
     /// The default chain, kept while searching for the preferred one.
     var defaultChain: [UInt8] = []
     /// Why the first challenge type failed.
@@ -176,7 +176,7 @@ struct ACMEOrderMachine: Sendable {
     /// The server's latest non-fatal error for a challenge or the order.
     var lastServerError: String?
     /// The original account's URL, once the server no longer recognizes it.
-    var closedAccount: String?
+    var closedAccountURL: String?
     /// Whether this machine created the account.
     var isAccountNew = false
     var challengeResponses: [(proof: ChallengeResponse, url: String)] = []
@@ -193,29 +193,29 @@ struct ACMEOrderMachine: Sendable {
     ///   - email: The operator's contact address.
     ///   - registeredEmail: The address that the server has for this account.
     ///   - binding: The external account binding for a new account.
-    ///   - goal: The certificate to order, or nil to only register.
+    ///   - orderRequest: The certificate to order, or nil to only register.
     init(
         directory: String,
         account: ACMEAccountKey,
         email: String? = nil,
         registeredEmail: String? = nil,
         binding: ACMEAccountKey.ExternalBinding? = nil,
-        goal: OrderRequest?
+        orderRequest: OrderRequest?
     ) {
         self.directoryURL = directory
         self.account = account
         self.email = email
         self.registeredEmail = registeredEmail
         self.binding = binding
-        self.goal = goal
-        self.order = goal?.order
+        self.orderRequest = orderRequest
+        self.order = orderRequest?.order
         self.stage = .account
         if account.url != nil { self.stage = self.stageWithAccount }
     }
 
     /// The first stage once there is an account.
     var stageWithAccount: Stage {
-        email != registeredEmail && emailProblem == nil ? .contact : order == nil ? .order : .poll
+        email != registeredEmail && emailRejectionReason == nil ? .contact : order == nil ? .order : .poll
     }
 
     /// Starts, or continues after a wait or after the challenge responses are published.
@@ -224,31 +224,35 @@ struct ACMEOrderMachine: Sendable {
             isValidationRequested = true
             stage = .validate(challengeResponses.map(\.url))
         }
-        return proceed()
+        return nextStep()
     }
 
     /// The next step, which is a request unless something else has to come first.
-    mutating func proceed() -> Step {
+    mutating func nextStep() -> Step {
         guard let directory else {
             pendingRequest = .directory
             return .send(Request(method: .get, url: directoryURL))
         }
         if case .provision = stage { return .provision(challengeResponses.map(\.proof)) }
-        if ![.account, .contact].contains(stage), goal == nil { return .registered }
-        if stage == .order, let profile = goal?.profile, directory.meta?.profiles?[profile] == nil {
+        if ![.account, .contact].contains(stage), orderRequest == nil { return .registered }
+        if stage == .order, let profile = orderRequest?.profile, directory.meta?.profiles?[profile] == nil {
             let offered = directory.meta?.profiles?.keys.sorted().joined(separator: ", ") ?? "none"
             return .failed(Failure(text: "ACME server has no profile \(profile); available: \(offered)"))
         }
         guard let nonce else {
             pendingRequest = .nonce
             // Alternate between HEAD and GET, since an intermediate proxy may intercept either.
-            return .send(Request(method: tries.isMultiple(of: 2) ? .head : .get, url: directory.newNonce))
+            return .send(Request(method: failedRequestCount.isMultiple(of: 2) ? .head : .get, url: directory.newNonce))
         }
         self.nonce = nil
         pendingRequest = .signed
         let (url, payload) = message(directory)
         return .send(
-            Request(method: .post, url: url, body: ACMERequestSigner.bytes(payload, to: url, nonce: nonce, by: account))
+            Request(
+                method: .post,
+                url: url,
+                body: ACMERequestSigner.signedBody(payload, to: url, nonce: nonce, by: account)
+            )
         )
     }
 
@@ -261,7 +265,8 @@ struct ACMEOrderMachine: Sendable {
         case .poll, .provision: (order ?? directory.newOrder, [])
         case .authorizations(let urls), .failureReasons(let urls, _), .alternates(let urls): (urls.first ?? "", [])
         case .validate(let urls): (urls.first ?? "", Array("{}".utf8))
-        case .finalize(let url): (url, CanonicalJSON.encode(["csr": Base64.text(of: goal?.request ?? [], as: .url)]))
+        case .finalize(let url):
+            (url, CanonicalJSON.encode(["csr": Base64.text(of: orderRequest?.request ?? [], as: .url)]))
         case .fetch(let url): (url, [])
         }
     }
@@ -302,11 +307,11 @@ struct ACMEOrderMachine: Sendable {
 
     private func newOrder(_ directory: ACMEDirectory) -> NewOrder {
         NewOrder(
-            identifiers: (goal?.names ?? []).map {
+            identifiers: (orderRequest?.names ?? []).map {
                 .init(type: IPAddress($0) == nil ? "dns" : "ip", value: $0)
             },
-            profile: goal?.profile,
-            replaces: directory.renewalInfo == nil ? nil : goal?.replaces
+            profile: orderRequest?.profile,
+            replaces: directory.renewalInfo == nil ? nil : orderRequest?.replaces
         )
     }
 }

@@ -5,11 +5,11 @@ import NIOPosix
 /// Creates and deletes the TXT records of DNS-01 challenges.
 struct DNSChallengeProvider: Sendable {
     /// The maximum length of a CNAME chain.
-    private static let aliasesMax = 8
+    private static let maxCNAMEChainLength = 8
 
     let dns: ACMESettings.DNS
     /// Resolves a name's CNAME target, or returns nil if it has none.
-    let alias: @Sendable (String) async -> String?
+    let resolveCNAME: @Sendable (String) async -> String?
 
     /// Creates the records, which take some time to propagate.
     func present(_ challenges: [ACMEOrderMachine.ChallengeResponse]) async throws(ACMEOrderMachine.Failure) {
@@ -32,7 +32,7 @@ struct DNSChallengeProvider: Sendable {
             case .programs(let present, let cleanup):
                 DNSHook.run(isRemoval ? cleanup : present, isRemoval ? "cleanup" : "present", challenge)
             case .server(let server):
-                Self.update(server, .init(name: target, text: challenge.record, isRemoval: isRemoval))
+                Self.update(server, .init(name: target, text: challenge.txtRecordValue, isRemoval: isRemoval))
             }
         }
         if let errorMessage { throw ACMEOrderMachine.Failure(text: errorMessage, isTemporary: true) }
@@ -41,8 +41,8 @@ struct DNSChallengeProvider: Sendable {
     /// Returns the name at which the CA will find the record after following CNAMEs, possibly in another zone.
     func recordName(of challenge: ACMEOrderMachine.ChallengeResponse) async -> String {
         var target = "_acme-challenge.\(challenge.name)"
-        for _ in 0..<Self.aliasesMax {
-            guard let next = await self.alias(target) else { break }
+        for _ in 0..<Self.maxCNAMEChainLength {
+            guard let next = await self.resolveCNAME(target) else { break }
             target = next
         }
         return target

@@ -8,7 +8,7 @@ import Glibc
 enum DNSHook {
     private static let timeout = Duration.seconds(120)
     /// Bytes of a program's output that are reported when it fails.
-    private static let outputMax = 300
+    private static let maxOutput = 300
     /// Prefixes of the systemd variables that hooks must not inherit.
     private static let systemdVariables = ["NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"]
 
@@ -16,9 +16,9 @@ enum DNSHook {
     ///
     /// - Returns: An error message, or nil on success.
     static func run(_ program: String, _ action: String, _ challenge: ACMEOrderMachine.ChallengeResponse) -> String? {
-        let arguments = [program, action, "_acme-challenge.\(challenge.name).", challenge.record]
+        let arguments = [program, action, "_acme-challenge.\(challenge.name).", challenge.txtRecordValue]
         let variables = [
-            "CERTBOT_DOMAIN=\(challenge.name)", "CERTBOT_VALIDATION=\(challenge.record)",
+            "CERTBOT_DOMAIN=\(challenge.name)", "CERTBOT_VALIDATION=\(challenge.txtRecordValue)",
             "CERTBOT_TOKEN=\(challenge.token)",
         ]
         return self.run(arguments, variables).map { "\(program) \(action): \($0)" }
@@ -46,13 +46,13 @@ enum DNSHook {
             let isOver = ended > 0
             var chunk = [UInt8](repeating: 0, count: 4_096)
             let count = read(ends[0], &chunk, chunk.count)
-            if count > 0, captured.count < self.outputMax { captured += chunk[..<count] }
+            if count > 0, captured.count < self.maxOutput { captured += chunk[..<count] }
             if isOver { break }
             if ContinuousClock.now >= end { kill(-process, SIGKILL) }
             usleep(10_000)
         }
         guard status != 0 else { return nil }
-        let text = String(decoding: captured.prefix(self.outputMax), as: UTF8.self)
+        let text = String(decoding: captured.prefix(self.maxOutput), as: UTF8.self)
             .split(whereSeparator: \.isNewline).joined(separator: " ")
         let ending = status & 0x7F == 0 ? "status \(status >> 8 & 0xFF)" : "killed by signal \(status & 0x7F)"
         return text.isEmpty ? ending : "\(ending): \(text)"

@@ -61,35 +61,41 @@ struct DNSUpdate: Sendable {
     /// - Returns: The message without its TCP length prefix.
     func message(zone: String, key: Key, id: UInt16, now: Int) -> [UInt8] {
         // An update (opcode 5) with one zone and one record.
-        var message = Self.number(Int(id), 2) + Self.number(0x2800, 2)
-        for count in [1, 0, 1, 0] { message += Self.number(count, 2) }
-        message += Self.wire(zone) + Self.number(6, 2) + Self.number(1, 2)
+        var message = Self.bigEndianBytes(Int(id), 2) + Self.bigEndianBytes(0x2800, 2)
+        for count in [1, 0, 1, 0] { message += Self.bigEndianBytes(count, 2) }
+        message += Self.wireFormatName(zone) + Self.bigEndianBytes(6, 2) + Self.bigEndianBytes(1, 2)
         // The record's name ends with a pointer to the zone's name, which is at byte 12.
         let labels = name.split(separator: ".").dropLast(zone.split(separator: ".").count)
-        message += Self.wire(labels.joined(separator: ".")).dropLast() + [0xC0, 12]
+        message += Self.wireFormatName(labels.joined(separator: ".")).dropLast() + [0xC0, 12]
         let content = Array(text.utf8.prefix(255))
-        message += Self.number(16, 2) + Self.number(isRemoval ? 254 : 1, 2) + Self.number(isRemoval ? 0 : Self.ttl, 4)
-        message += Self.number(content.count + 1, 2) + [UInt8(content.count)] + content
+        message +=
+            Self.bigEndianBytes(16, 2) + Self.bigEndianBytes(isRemoval ? 254 : 1, 2)
+            + Self.bigEndianBytes(isRemoval ? 0 : Self.ttl, 4)
+        message += Self.bigEndianBytes(content.count + 1, 2) + [UInt8(content.count)] + content
         return sign(message, key, id: id, now: now)
     }
 
     private func sign(_ message: [UInt8], _ key: Key, id: UInt16, now: Int) -> [UInt8] {
-        let (owner, algorithm) = (Self.wire(key.name), Self.wire(Self.algorithm))
-        let time = Self.number(now, 6) + Self.number(Self.fudge, 2)
+        let (owner, algorithm) = (Self.wireFormatName(key.name), Self.wireFormatName(Self.algorithm))
+        let time = Self.bigEndianBytes(now, 6) + Self.bigEndianBytes(Self.fudge, 2)
         let nothing: [UInt8] = [0, 0, 0, 0]
-        let signed = message + owner + Self.number(255, 2) + nothing + algorithm + time + nothing
+        let signed = message + owner + Self.bigEndianBytes(255, 2) + nothing + algorithm + time + nothing
         let code = HMACSHA256(key: key.secret).authenticationCode(of: signed)
-        let content = algorithm + time + Self.number(code.count, 2) + code + Self.number(Int(id), 2) + nothing
+        let content =
+            algorithm + time + Self.bigEndianBytes(code.count, 2) + code + Self.bigEndianBytes(Int(id), 2) + nothing
         var whole = message
         // The header counts the signature as one more additional record.
         whole[11] = 1
-        return whole + owner + Self.number(250, 2) + Self.number(255, 2) + nothing + Self.number(content.count, 2)
+        return whole + owner + Self.bigEndianBytes(250, 2) + Self.bigEndianBytes(255, 2) + nothing
+            + Self.bigEndianBytes(content.count, 2)
             + content
     }
 
     /// Reads a response; nil when it belongs to another message.
     static func parseResponse(_ bytes: [UInt8], id: UInt16) -> Response? {
-        guard bytes.count >= 12, Array(bytes[..<2]) == number(Int(id), 2), bytes[2] & 0x80 != 0 else { return nil }
+        guard bytes.count >= 12, Array(bytes[..<2]) == bigEndianBytes(Int(id), 2), bytes[2] & 0x80 != 0 else {
+            return nil
+        }
         switch Int(bytes[3] & 15) {
         case 0: return .done
         case 9 where signatureError(bytes) != 0: return .badSignature(signatureError(bytes))
@@ -124,12 +130,12 @@ struct DNSUpdate: Sendable {
         return 0
     }
 
-    private static func number(_ value: Int, _ size: Int) -> [UInt8] {
+    private static func bigEndianBytes(_ value: Int, _ size: Int) -> [UInt8] {
         (0..<size).reversed().map { UInt8(truncatingIfNeeded: value >> ($0 * 8)) }
     }
 
     /// A name in wire format.
-    private static func wire(_ name: String) -> [UInt8] {
+    private static func wireFormatName(_ name: String) -> [UInt8] {
         name.lowercased().split(separator: ".").flatMap { [UInt8(truncatingIfNeeded: $0.utf8.count)] + Array($0.utf8) }
             + [0]
     }

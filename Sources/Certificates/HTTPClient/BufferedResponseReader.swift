@@ -15,7 +15,7 @@ package struct BufferedResponseReader {
     private static let limits = HeadLimits(headerSize: 16_384, headerCount: 100)
 
     private let isHeadRequest: Bool
-    private let contentMax: Int
+    private let maxContent: Int
     private let keepsHeaders: Bool
     private let parser = HeadParser()
     private var progress = HeadScanProgress()
@@ -35,11 +35,11 @@ package struct BufferedResponseReader {
     ///
     /// - Parameters:
     ///   - isHeadRequest: Whether the request's method is HEAD.
-    ///   - contentMax: The maximum body size in bytes.
+    ///   - maxContent: The maximum body size in bytes.
     ///   - keepsHeaders: Whether to collect the response headers.
-    package init(isHeadRequest: Bool, contentMax: Int, keepsHeaders: Bool = true) {
+    package init(isHeadRequest: Bool, maxContent: Int, keepsHeaders: Bool = true) {
         self.isHeadRequest = isHeadRequest
-        self.contentMax = contentMax
+        self.maxContent = maxContent
         self.keepsHeaders = keepsHeaders
     }
 
@@ -61,7 +61,7 @@ package struct BufferedResponseReader {
         self.body = nil
         let result = body.read(&self.bytes, as: .plain) { self.content.writeImmutableBuffer($0) }
         self.body = body
-        if self.content.readableBytes > self.contentMax { return .tooLong }
+        if self.content.readableBytes > self.maxContent { return .tooLong }
         switch result {
         case .failed: return .failed
         case .needsMore: return .incomplete

@@ -21,7 +21,7 @@ package final class HTTPClient: @unchecked Sendable {
         /// How long the whole exchange may take.
         package var timeout: Duration
         /// The maximum size of the response body in bytes.
-        package var sizeMax: Int
+        package var maxSize: Int
         /// Whether to retry if a reused connection closes before the response starts.
         ///
         /// The server may have processed the request.
@@ -38,7 +38,7 @@ package final class HTTPClient: @unchecked Sendable {
             headers: [(name: String, value: String)] = [],
             body: [UInt8] = [],
             timeout: Duration = .seconds(30),
-            sizeMax: Int = 1 << 20,
+            maxSize: Int = 1 << 20,
             isRetryable: Bool? = nil,
             onChunk: (@Sendable ([UInt8]) -> Void)? = nil
         ) {
@@ -47,7 +47,7 @@ package final class HTTPClient: @unchecked Sendable {
             self.headers = headers
             self.body = body
             self.timeout = timeout
-            self.sizeMax = sizeMax
+            self.maxSize = maxSize
             self.isRetryable = isRetryable ?? Self.isSafe(method)
             self.onChunk = onChunk
         }
@@ -70,7 +70,7 @@ package final class HTTPClient: @unchecked Sendable {
         /// A one-line error message.
         package var text: String
 
-        /// The response body exceeds the request's `sizeMax`.
+        /// The response body exceeds the request's `maxSize`.
         package static let tooLarge = Self(text: "response too large")
 
         package init(text: String) {
@@ -79,20 +79,20 @@ package final class HTTPClient: @unchecked Sendable {
     }
 
     /// How long an idle connection stays open.
-    private static let idleTime = TimeAmount.seconds(10)
+    private static let idleTimeout = TimeAmount.seconds(10)
     /// The maximum number of idle connections.
-    private static let idleMax = 16
+    private static let maxIdleConnections = 16
     /// How long a request waits for changed TLS files to load.
     ///
     /// A slower reload applies to later requests.
     private static let fileReloadTimeout = TimeAmount.seconds(1)
     /// The maximum number of redirects per request.
-    private static let redirectMax = 5
+    private static let maxRedirect = 5
 
     private let eventLoop: any EventLoop
     private let tls: BackendTLS
     private let refresh: @Sendable () -> FileChange
-    private var idle: [(origin: HTTPURL.Origin, connection: HTTPClientConnection)] = []
+    private var idleConnections: [(origin: HTTPURL.Origin, connection: HTTPClientConnection)] = []
     private let files = NIOLockedValueBox(FileReloadState())
 
     /// The result of the last check of the certificate and key files.
@@ -182,13 +182,13 @@ package final class HTTPClient: @unchecked Sendable {
     private func sendFollowingRedirects(_ request: Request) async throws(Failure) -> Response {
         let end = ContinuousClock.now + request.timeout
         var request = request
-        for _ in 0...Self.redirectMax {
+        for _ in 0...Self.maxRedirect {
             let response = try await self.sendOnce(request)
             guard let next = request.redirected(by: response) else { return response }
             request = next
             request.timeout = max(.zero, end - .now)
         }
-        throw Failure(text: "more than \(Self.redirectMax) redirects")
+        throw Failure(text: "more than \(Self.maxRedirect) redirects")
     }
 
     private func sendOnce(_ request: Request) async throws(Failure) -> Response {
@@ -206,8 +206,10 @@ package final class HTTPClient: @unchecked Sendable {
             exchange.end(.failure(Failure(text: "response timeout")))
         }
         promise.futureResult.whenComplete { _ in timer.cancel() }
-        if request.isRetryable, let index = self.idle.lastIndex(where: { $0.origin == request.address.origin }) {
-            let connection = self.idle.remove(at: index).connection
+        if request.isRetryable,
+            let index = self.idleConnections.lastIndex(where: { $0.origin == request.address.origin })
+        {
+            let connection = self.idleConnections.remove(at: index).connection
             // The server may be closing this connection, in which case retry on a new one.
             connection.send(exchange) { self.open(for: exchange) }
         } else {
@@ -246,11 +248,11 @@ package final class HTTPClient: @unchecked Sendable {
     }
 
     private func returnToPool(_ connection: HTTPClientConnection, to origin: HTTPURL.Origin) {
-        guard self.idle.count < Self.idleMax else { return connection.close() }
-        self.idle.append((origin, connection))
-        self.eventLoop.assumeIsolated().scheduleTask(in: Self.idleTime) {
-            guard let index = self.idle.firstIndex(where: { $0.connection === connection }) else { return }
-            self.idle.remove(at: index).connection.close()
+        guard self.idleConnections.count < Self.maxIdleConnections else { return connection.close() }
+        self.idleConnections.append((origin, connection))
+        self.eventLoop.assumeIsolated().scheduleTask(in: Self.idleTimeout) {
+            guard let index = self.idleConnections.firstIndex(where: { $0.connection === connection }) else { return }
+            self.idleConnections.remove(at: index).connection.close()
         }
     }
 }

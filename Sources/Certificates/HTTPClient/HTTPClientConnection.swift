@@ -49,7 +49,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
     private let becameIdle: (HTTPClientConnection) -> Void
     private var context: ChannelHandlerContext?
     private var exchange: HTTPClientExchange?
-    private var reader = BufferedResponseReader(isHeadRequest: false, contentMax: 0)
+    private var reader = BufferedResponseReader(isHeadRequest: false, maxContent: 0)
     /// Called if the connection closes before the first response byte.
     private var retry: (() -> Void)?
     private var failureReason: String?
@@ -82,7 +82,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
         exchange.connection = self
         self.reader = BufferedResponseReader(
             isHeadRequest: exchange.request.method == "HEAD",
-            contentMax: exchange.request.sizeMax
+            maxContent: exchange.request.maxSize
         )
         context.writeAndFlush(self.wrapOutboundOut(exchange.bytes), promise: nil)
     }

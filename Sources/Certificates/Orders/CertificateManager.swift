@@ -35,7 +35,7 @@ package final class CertificateManager: @unchecked Sendable {
     private let listeners: @Sendable () -> [(name: String, tls: ListenerTLS)]
     private let readiness: any CertificateReadiness
     /// Resolves a name's CNAME target, or returns nil if it has none.
-    let alias: @Sendable (String) async -> String?
+    let resolveCNAME: @Sendable (String) async -> String?
     private let file: CertificateStateFile
     package let isShared: Bool
     private var machine: CertificateStateMachine
@@ -51,17 +51,17 @@ package final class CertificateManager: @unchecked Sendable {
     /// Lines of the file that only a later release understands.
     private var unknownLines: [[UInt8]] = []
     private var isWriteProtected = false
-    private var unwritten: [SharedRecord]?
+    private var unsavedRecords: [SharedRecord]?
     private var isWriting = false
     /// The last write error, kept so that it is logged only once.
     private var lastWriteError: String?
-    private var unpublished: CertificateStateMachine.Published?
+    private var pendingUpdate: CertificateStateMachine.Published?
     private var isPublishing = false
     /// Callers waiting for pending updates to be published.
     private var publishWaiters: [EventLoopPromise<Void>] = []
     /// Orders waiting for their challenge responses to reach all members.
     private var replicationWaiters: [CertificateJob: EventLoopPromise<Void>] = [:]
-    private var tasks: [CertificateJob: Task<Void, Never>] = [:]
+    private var orderTasks: [CertificateJob: Task<Void, Never>] = [:]
 
     /// Creates a manager without starting it.
     ///
@@ -74,17 +74,17 @@ package final class CertificateManager: @unchecked Sendable {
         issued: IssuedCertificates,
         listeners: @escaping @Sendable () -> [(name: String, tls: ListenerTLS)],
         readiness: any CertificateReadiness,
-        alias: @escaping @Sendable (String) async -> String?,
+        resolveCNAME: @escaping @Sendable (String) async -> String?,
         eventLoop: any EventLoop,
         logger: Logger
     ) {
         self.isShared = isShared
-        self.machine = CertificateStateMachine(own: name, isShared: isShared)
+        self.machine = CertificateStateMachine(localMemberName: name, isShared: isShared)
         self.file = CertificateStateFile(in: directory, nodeName: name)
         self.issued = issued
         self.listeners = listeners
         self.readiness = readiness
-        self.alias = alias
+        self.resolveCNAME = resolveCNAME
         self.eventLoop = eventLoop
         self.logger = logger
     }
@@ -92,16 +92,16 @@ package final class CertificateManager: @unchecked Sendable {
     // MARK: Events
 
     /// The current monotonic and wall clock time.
-    private var moment: CertificateStateMachine.EventTime {
+    private var currentTime: CertificateStateMachine.EventTime {
         .init(
             monotonic: .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)),
-            wall: time(nil)
+            wallClockSeconds: time(nil)
         )
     }
 
     /// Sends an event to the state machine; thread-safe.
     func report(_ event: CertificateStateMachine.Event) {
-        self.eventLoop.execute { self.feed(event) }
+        self.eventLoop.execute { self.handleEvent(event) }
     }
 
     /// Called once the node has joined the cluster or found no other member.
@@ -123,14 +123,14 @@ package final class CertificateManager: @unchecked Sendable {
         return true
     }
 
-    private func feed(_ event: CertificateStateMachine.Event) {
+    private func handleEvent(_ event: CertificateStateMachine.Event) {
         guard !self.isStopped else { return }
-        self.perform(self.machine.step(self.moment, event))
+        self.perform(self.machine.step(self.currentTime, event))
     }
 
     /// Responds to another member's request for records; must run on the event loop.
     package func respond(_ request: [UInt8], of member: String) -> [UInt8] {
-        let (response, effects) = self.machine.respond(self.moment, request, from: member)
+        let (response, effects) = self.machine.respond(self.currentTime, request, from: member)
         // Defer the effects to avoid reentering the cluster code that made this call.
         self.eventLoop.execute { self.perform(effects) }
         return response
@@ -153,7 +153,7 @@ package final class CertificateManager: @unchecked Sendable {
         self.eventLoop.execute {
             self.unknownLines = found.text.unknownLines
             self.isWriteProtected = found.isWriteProtected
-            self.feed(.restored(found.text.records))
+            self.handleEvent(.restored(found.text.records))
         }
         await self.configure(section)
         if !self.isShared { self.joined() }
@@ -176,7 +176,7 @@ package final class CertificateManager: @unchecked Sendable {
             self.acmeServer = acmeServer
             // Restart running orders so that they use the new settings.
             if acmeServer?.settings.fingerprint != present?.settings.fingerprint {
-                for task in self.tasks.values { task.cancel() }
+                for task in self.orderTasks.values { task.cancel() }
             }
             let desired = acmeServer.map { acmeServer in
                 CertificateStateMachine.DesiredState(
@@ -187,7 +187,7 @@ package final class CertificateManager: @unchecked Sendable {
                     challenges: ACMEOrderMachine.ChallengeType.allowed(of: acmeServer.settings.section)
                 )
             }
-            if desired != self.machine.desiredState { self.feed(.configured(desired)) }
+            if desired != self.machine.desiredState { self.handleEvent(.configured(desired)) }
             self.readiness.certificatesPending(self.machine.pendingNames, failing: self.machine.failingNames)
         }.get()
     }
@@ -202,7 +202,7 @@ package final class CertificateManager: @unchecked Sendable {
         try? await self.eventLoop.flatSubmit {
             self.stopped.withLockedValue { $0 = true }
             self.wakeTimer?.cancel()
-            for task in self.tasks.values { task.cancel() }
+            for task in self.orderTasks.values { task.cancel() }
             for promise in self.replicationWaiters.values { promise.succeed() }
             self.replicationWaiters = [:]
             return self.whenPublished()
@@ -240,7 +240,7 @@ package final class CertificateManager: @unchecked Sendable {
     private func wake(at time: Duration) {
         self.wakeTimer?.cancel()
         let deadline = NIODeadline.uptimeNanoseconds(0) + TimeAmount(time)
-        self.wakeTimer = self.eventLoop.scheduleTask(deadline: deadline) { self.feed(.timer) }
+        self.wakeTimer = self.eventLoop.scheduleTask(deadline: deadline) { self.handleEvent(.timer) }
     }
 
     private func pull(from member: String, _ hashes: [UInt64]) {
@@ -252,16 +252,16 @@ package final class CertificateManager: @unchecked Sendable {
     }
 
     private func persist(_ records: [SharedRecord]) {
-        self.unwritten = records
+        self.unsavedRecords = records
         guard !self.isWriting, !self.isWriteProtected else { return }
         self.isWriting = true
-        self.unwritten = nil
+        self.unsavedRecords = nil
         let (file, text) = (self.file, CertificateFileContents(records: records, unknownLines: self.unknownLines))
         NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop) { file.write(text) }.whenComplete { result in
             self.isWriting = false
             guard case .success(let errorMessage?) = result else {
                 self.lastWriteError = nil
-                if let records = self.unwritten { self.persist(records) }
+                if let records = self.unsavedRecords { self.persist(records) }
                 return
             }
             if errorMessage != self.lastWriteError {
@@ -269,15 +269,15 @@ package final class CertificateManager: @unchecked Sendable {
             }
             self.lastWriteError = errorMessage
             // Retry, since disk space may become available.
-            self.unwritten = self.unwritten ?? records
+            self.unsavedRecords = self.unsavedRecords ?? records
             self.eventLoop.assumeIsolated().scheduleTask(in: Self.writeRetryDelay) {
-                if let records = self.unwritten, !self.isStopped { self.persist(records) }
+                if let records = self.unsavedRecords, !self.isStopped { self.persist(records) }
             }
         }
     }
 
     private func publish(_ published: CertificateStateMachine.Published) {
-        self.unpublished = published
+        self.pendingUpdate = published
         guard !self.isPublishing else { return }
         self.isPublishing = true
         Task {
@@ -317,8 +317,8 @@ package final class CertificateManager: @unchecked Sendable {
     /// Returns the next update to publish, or nil if there is none.
     private func takeUnpublished() async -> CertificateStateMachine.Published? {
         let next = try? await self.eventLoop.submit { () -> CertificateStateMachine.Published? in
-            let next = self.unpublished
-            self.unpublished = nil
+            let next = self.pendingUpdate
+            self.pendingUpdate = nil
             guard next == nil else { return next }
             self.isPublishing = false
             let waiters = self.publishWaiters
@@ -352,15 +352,15 @@ package final class CertificateManager: @unchecked Sendable {
             client: client,
             manager: self
         )
-        self.tasks[job] = Task {
+        self.orderTasks[job] = Task {
             let outcome = await order.run()
             // The event loop may already have shut down.
             guard !self.isStopped else { return }
             order.log(outcome)
             self.eventLoop.execute {
-                self.tasks[job] = nil
+                self.orderTasks[job] = nil
                 self.replicationWaiters[job] = nil
-                self.feed(.ended(job, outcome))
+                self.handleEvent(.ended(job, outcome))
             }
         }
     }
@@ -371,7 +371,7 @@ package final class CertificateManager: @unchecked Sendable {
             guard !self.isStopped else { return self.eventLoop.makeSucceededVoidFuture() }
             let promise = self.eventLoop.makePromise(of: Void.self)
             self.replicationWaiters[job] = promise
-            self.feed(.progress(job, progress))
+            self.handleEvent(.progress(job, progress))
             return promise.futureResult
         }.get()
     }
@@ -379,7 +379,7 @@ package final class CertificateManager: @unchecked Sendable {
     /// Whether a job is due according to the ACME server's clock.
     func isDue(_ job: CertificateJob, at time: Int?) async -> Bool {
         let isDue = try? await self.eventLoop.submit {
-            if let time { self.feed(.clock(time)) }
+            if let time { self.handleEvent(.clock(time)) }
             return self.machine.isDue(job)
         }.get()
         return isDue ?? false

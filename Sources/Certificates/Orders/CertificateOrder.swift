@@ -8,7 +8,7 @@ package struct CertificateOrder: Sendable {
     /// The time allowed for an order, excluding the time to provision challenges.
     private static let timeout = Duration.seconds(600)
     /// The maximum size of an external account key file in bytes.
-    private static let keySizeMax = 64 << 10
+    private static let maxKeySize = 64 << 10
 
     let assignment: CertificateStateMachine.Assignment
     let section: ACMESettings
@@ -25,7 +25,7 @@ package struct CertificateOrder: Sendable {
             guard let key else {
                 throw ACMEOrderMachine.Failure(text: "cannot generate a key: no random source", isTemporary: true)
             }
-            var machine = try self.machine(key)
+            var machine = try self.makeOrderMachine(key)
             var challengeResponses: [ACMEOrderMachine.ChallengeResponse] = []
             let result: Result<CertificateStateMachine.Outcome, ACMEOrderMachine.Failure>
             do throws(ACMEOrderMachine.Failure) {
@@ -33,13 +33,13 @@ package struct CertificateOrder: Sendable {
             } catch {
                 result = .failure(error)
             }
-            if let problem = machine.emailProblem {
+            if let problem = machine.emailRejectionReason {
                 let metadata: Logger.Metadata = ["authority": "\(self.job.authority)", "reason": "\(problem)"]
                 self.manager.logger.warning("ACME server rejected the email address", metadata: metadata)
             }
             if let dns = self.section.dns {
                 let (records, provisioned) = (
-                    DNSChallengeProvider(dns: dns, alias: self.manager.alias), challengeResponses
+                    DNSChallengeProvider(dns: dns, resolveCNAME: self.manager.resolveCNAME), challengeResponses
                 )
                 // Use a separate task, since this one may be cancelled.
                 await Task { await records.cleanUp(provisioned) }.value
@@ -51,7 +51,7 @@ package struct CertificateOrder: Sendable {
         }
     }
 
-    private func machine(_ key: SigningKey) throws(ACMEOrderMachine.Failure) -> ACMEOrderMachine {
+    private func makeOrderMachine(_ key: SigningKey) throws(ACMEOrderMachine.Failure) -> ACMEOrderMachine {
         let account = self.assignment.account
         guard let accountKey = self.job.isAccount ? key : account.flatMap({ SigningKey(pem: Array($0.key.utf8)) })
         else {
@@ -81,14 +81,14 @@ package struct CertificateOrder: Sendable {
             binding: try self.section.account.map { account throws(ACMEOrderMachine.Failure) in
                 try Self.binding(account)
             },
-            goal: goal
+            orderRequest: goal
         )
     }
 
     private static func binding(_ account: ACMESettings.ExternalAccount) throws(ACMEOrderMachine.Failure)
         -> ACMEAccountKey.ExternalBinding
     {
-        guard let bytes = try? FileContents(path: account.keyFile, maxSize: self.keySizeMax).bytes,
+        guard let bytes = try? FileContents(path: account.keyFile, maxSize: self.maxKeySize).bytes,
             let binding = ACMEAccountKey.ExternalBinding(keyID: account.keyID, text: bytes)
         else { throw ACMEOrderMachine.Failure(text: "\(account.keyFile) does not contain a base64 key") }
         return binding
@@ -97,7 +97,7 @@ package struct CertificateOrder: Sendable {
     /// Validates an external account key file.
     package static func problems(ofKey path: String) -> [FileProblem] {
         do throws(FileReadError) {
-            let bytes = try FileContents(path: path, maxSize: keySizeMax).bytes
+            let bytes = try FileContents(path: path, maxSize: maxKeySize).bytes
             return ACMEAccountKey.ExternalBinding(keyID: "", text: bytes) == nil
                 ? [FileProblem("\(path): does not contain a base64 key")] : []
         } catch {
@@ -130,7 +130,7 @@ package struct CertificateOrder: Sendable {
                     if !hasStarted, !isDue, !self.isContactUpdate { return .dropped }
                     hasStarted = true
                     step = machine.received(response)
-                    self.share(machine, &account)
+                    self.shareAccountChanges(machine, &account)
                 } catch {
                     step = machine.requestFailed(error.text)
                 }
@@ -162,7 +162,7 @@ package struct CertificateOrder: Sendable {
     private var isContactUpdate: Bool { self.job.isAccount && self.assignment.account != nil }
 
     /// Shares changes to the account with the other members.
-    private func share(_ machine: ACMEOrderMachine, _ account: inout SharedAccount?) {
+    private func shareAccountChanges(_ machine: ACMEOrderMachine, _ account: inout SharedAccount?) {
         guard let before = account, let url = machine.account.url else { return }
         let now = SharedAccount(key: before.key, url: url, email: machine.registeredEmail)
         guard now != before else { return }
@@ -176,7 +176,9 @@ package struct CertificateOrder: Sendable {
         _ progress: inout CertificateStateMachine.Progress
     ) async throws(ACMEOrderMachine.Failure) {
         if let dns = self.section.dns {
-            try await DNSChallengeProvider(dns: dns, alias: self.manager.alias).present(challengeResponses)
+            try await DNSChallengeProvider(dns: dns, resolveCNAME: self.manager.resolveCNAME).present(
+                challengeResponses
+            )
             for part in dns.propagationDelay.split(of: CertificateStateMachine.progressInterval) where !Task.isCancelled
             {
                 try? await Task.sleep(for: part)
@@ -207,7 +209,7 @@ package struct CertificateOrder: Sendable {
         else {
             return .failed(ACMEOrderMachine.Failure(text: "ACME server returned an invalid certificate for this name"))
         }
-        certificate.challengeType = machine.goal?.challenge.rawValue
+        certificate.challengeType = machine.orderRequest?.challenge.rawValue
         return .issued(certificate)
     }
 

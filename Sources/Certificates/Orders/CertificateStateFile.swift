@@ -17,7 +17,7 @@ struct CertificateStateFile: Sendable {
     private static let prefix = "certificates-"
     private static let suffix = ".txt"
     /// The maximum number of other nodes' files that are read.
-    private static let othersMax = 100
+    private static let maxOtherNodeFiles = 100
 
     private let directory: String
     private let path: String
@@ -47,11 +47,11 @@ struct CertificateStateFile: Sendable {
                 }
             }
         }
-        let others = FileOperations.names(in: self.directory).filter {
+        let others = FileOperations.entryNames(in: self.directory).filter {
             $0.hasPrefix(Self.prefix) && $0.hasSuffix(Self.suffix)
         }
         for path in others.sorted().map({ "\(self.directory)/\($0)" }).filter({ $0 != self.path }).prefix(
-            Self.othersMax
+            Self.maxOtherNodeFiles
         ) {
             var other = LoadResult()
             if let text = self.bytes(at: path, into: &other).flatMap({ try? CertificateFileContents($0) }) {
@@ -64,7 +64,7 @@ struct CertificateStateFile: Sendable {
     /// The bytes of a file; nil where there is none, or when it cannot be read.
     private func bytes(at path: String, into found: inout LoadResult) -> [UInt8]? {
         do throws(FileReadError) {
-            return try FileContents(path: path, maxSize: CertificateFileContents.sizeMax, isRegular: true).bytes
+            return try FileContents(path: path, maxSize: CertificateFileContents.maxSize, isRegular: true).bytes
         } catch {
             if !error.isMissing {
                 found.isWriteProtected = true
@@ -90,7 +90,7 @@ struct CertificateStateFile: Sendable {
 /// The format of the file with the records: a heading, a line of JSON for each record, and a last line with a checksum.
 struct CertificateFileContents: Sendable, Equatable {
     /// The maximum file size in bytes.
-    static let sizeMax = 256 << 20
+    static let maxSize = 256 << 20
     private static let heading = Array("apus certificates 1".utf8)
 
     /// Why a file cannot be used.
@@ -109,10 +109,10 @@ struct CertificateFileContents: Sendable, Equatable {
         var text = Self.heading + [UInt8(ascii: "\n")]
         let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines
         for line in lines { text += line + [UInt8(ascii: "\n")] }
-        return text + Self.end(of: text[...], lines: lines.count) + [UInt8(ascii: "\n")]
+        return text + Self.checksumLine(of: text[...], lines: lines.count) + [UInt8(ascii: "\n")]
     }
 
-    private static func end(of text: ArraySlice<UInt8>, lines: Int) -> [UInt8] {
+    private static func checksumLine(of text: ArraySlice<UInt8>, lines: Int) -> [UInt8] {
         let hash = SHA256.hash(Array(text)).prefix(8).map { byte in
             let digits = String(byte, radix: 16)
             return digits.count == 1 ? "0\(digits)" : digits
@@ -129,7 +129,7 @@ extension CertificateFileContents {
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }
         let last = lines.count - 2
-        guard Array(lines[last]) == Self.end(of: bytes[..<lines[last].startIndex], lines: last - 1) else {
+        guard Array(lines[last]) == Self.checksumLine(of: bytes[..<lines[last].startIndex], lines: last - 1) else {
             throw .damaged
         }
         guard Array(lines[0]) == Self.heading else { throw .newerFormat }

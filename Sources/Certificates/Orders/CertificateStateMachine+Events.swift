@@ -10,13 +10,13 @@ extension CertificateStateMachine {
             self.desired = desired
             if let before, let settings = desired?.settings, before != settings { clearBackoff(to: settings) }
         case .members(let members, let own):
-            self.own = own
+            self.localMemberName = own
             apply(members)
         case .joined:
             guard !isJoined else { return }
             isJoined = true
             joinedAt = now
-            if otherMembers.isEmpty { synchronized() } else { pullFromAll() }
+            if otherMembers.isEmpty { markSynchronized() } else { pullFromAll() }
         case .announced(let digest, let member): compare(digest, of: member)
         case .pulled(let records, let member): receive(records, from: member)
         case .timer: break
@@ -27,24 +27,24 @@ extension CertificateStateMachine {
             // Another member may have replaced a closed account meanwhile.
             if accounts[authority]?.key == account.key { write(account, at: authority) }
         case .renewalInfoReceived(let job, let advice, let pause): apply(advice, about: job, again: pause)
-        case .renewalRequested(let name): request(name)
+        case .renewalRequested(let name): requestRenewal(name)
         }
     }
 
     private mutating func correctClock(_ time: Int) {
-        let offset = time - (wall - clockOffset)
+        let offset = time - (wallClockSeconds - clockOffset)
         let new = abs(offset) > Self.clockTolerance ? offset : 0
         // Ignore small changes, which are caused by varying response latency.
         guard abs(new - clockOffset) > Self.clockTolerance || new == 0 && clockOffset != 0 else { return }
-        wall += new - clockOffset
+        wallClockSeconds += new - clockOffset
         clockOffset = new
         effects.append(.clockSkew(new))
     }
 
     private mutating func apply(_ progress: Progress, of job: CertificateJob) {
         guard runningJobs[job] != nil else { return }
-        let own = own
-        change(job) { orderState in
+        let own = localMemberName
+        updateOrderState(job) { orderState in
             orderState.owner = own
             orderState.key = progress.key
             orderState.order = progress.order
@@ -56,21 +56,21 @@ extension CertificateStateMachine {
     private mutating func end(_ job: CertificateJob, _ outcome: Outcome) {
         let settings = runningJobs.removeValue(forKey: job) ?? ""
         pendingReplications[job] = nil
-        waiting[job] = nil
+        dueSinceByJob[job] = nil
         switch outcome {
         case .account(let account):
             write(account, at: job.authority)
-            change(job) { $0 = ACMEOrderState() }
+            updateOrderState(job) { $0 = ACMEOrderState() }
         case .issued(let certificate):
-            write(certificate, about: job.certificateSubject, rank: UInt64(max(0, certificate.notAfter)))
-            change(job) { $0 = ACMEOrderState() }
+            write(certificate, about: job.certificateSubject, tieBreaker: UInt64(max(0, certificate.notAfter)))
+            updateOrderState(job) { $0 = ACMEOrderState() }
             renewalInfoDueAt[job] = now
         case .failed(let failure):
-            let (wall, certificate) = (wall, certificateInUse(for: job))
-            if let url = failure.closedAccount, accounts[job.authority]?.url == url {
+            let (wall, certificate) = (wallClockSeconds, certificateInUse(for: job))
+            if let url = failure.closedAccountURL, accounts[job.authority]?.url == url {
                 write(SharedAccount.closed, about: SharedAccount.subject(job.authority))
             }
-            change(job) { orderState in
+            updateOrderState(job) { orderState in
                 orderState.owner = nil
                 orderState.keyAuthorizations = nil
                 orderState.failures += 1
@@ -80,14 +80,14 @@ extension CertificateStateMachine {
                 let asked = failure.retryAfter.map { Int($0.components.seconds) + 1 } ?? 0
                 let pause = Self.retryDelay(after: orderState.failures, with: certificate, at: wall)
                 orderState.retryAt =
-                    wall + max(failure.isTemporary ? min(pause, Self.temporaryBackoffMax) : pause, asked)
+                    wall + max(failure.isTemporary ? min(pause, Self.maxTemporaryBackoff) : pause, asked)
                 orderState.failedSettings =
-                    (orderState.failedSettings ?? []).filter { $0 != settings }.suffix(Self.triedSettingsMax - 1) + [
+                    (orderState.failedSettings ?? []).filter { $0 != settings }.suffix(Self.maxTriedSettings - 1) + [
                         settings
                     ]
             }
         case .dropped:
-            change(job) { $0.owner = nil }
+            updateOrderState(job) { $0.owner = nil }
         }
     }
 
@@ -116,7 +116,7 @@ extension CertificateStateMachine {
     /// The backoff remains if they caused the latest failure, as happens when members are reconfigured one by one.
     private mutating func clearBackoff(to settings: String) {
         for (job, orderState) in orderStates where orderState.failedSettings?.dropLast().contains(settings) ?? false {
-            change(job) { $0.failedSettings?.removeAll { $0 == settings } }
+            updateOrderState(job) { $0.failedSettings?.removeAll { $0 == settings } }
         }
     }
 
@@ -125,20 +125,20 @@ extension CertificateStateMachine {
         guard let window = advice?.window, let certificate = certificates[job] else { return }
         let length = UInt64(window.upperBound - window.lowerBound) + 1
         let moment = window.lowerBound + Int(StableHash.hash(job.name, certificate.notAfter) % length)
-        if orderStates[job]?.renewAt != moment { change(job) { $0.renewAt = moment } }
+        if orderStates[job]?.renewAt != moment { updateOrderState(job) { $0.renewAt = moment } }
     }
 
-    private mutating func request(_ name: String) {
+    private mutating func requestRenewal(_ name: String) {
         guard let desired,
             let name = desired.names.first(where: { $0 == name || CertificateJob.names(of: $0).contains(name) })
         else { return }
-        change(CertificateJob(authority: desired.authority, name: name)) { orderState in
+        updateOrderState(CertificateJob(authority: desired.authority, name: name)) { orderState in
             orderState.isRenewalRequested = true
             orderState.retryAt = nil
         }
         // The reason may be that the account could not be created, so that is tried again too.
         let account = CertificateJob(authority: desired.authority, name: "")
-        if orderStates[account]?.retryAt != nil { change(account) { $0.retryAt = nil } }
+        if orderStates[account]?.retryAt != nil { updateOrderState(account) { $0.retryAt = nil } }
     }
 
     // MARK: Records
@@ -149,17 +149,17 @@ extension CertificateStateMachine {
     }
 
     /// Changes the state of a job, for all members.
-    mutating func change(_ job: CertificateJob, _ edit: (inout ACMEOrderState) -> Void) {
+    mutating func updateOrderState(_ job: CertificateJob, _ edit: (inout ACMEOrderState) -> Void) {
         var orderState = orderStates[job] ?? ACMEOrderState()
         edit(&orderState)
         write(orderState, about: job.orderStateSubject)
     }
 
     /// Replaces the record about a subject.
-    private mutating func write(_ value: some Encodable, about subject: String, rank: UInt64 = 0) {
+    private mutating func write(_ value: some Encodable, about subject: String, tieBreaker: UInt64 = 0) {
         let generation = (store.records[subject]?.generation ?? 0) + 1
         let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
-        let record = SharedRecord(subject: subject, generation: generation, rank: rank, text: text)
+        let record = SharedRecord(subject: subject, generation: generation, tieBreaker: tieBreaker, text: text)
         guard apply(record) else { return }
         needsSaving = true
         if isShared { needsAnnouncement = true }
@@ -182,11 +182,11 @@ extension CertificateStateMachine {
         case "account": accounts[parts[1]] = SharedAccount(record: text)
         case "certificate":
             certificates[job] = IssuedCertificate(record: text)
-            renewals[job] = certificates[job]?.defaultRenewalTime
+            defaultRenewalTimes[job] = certificates[job]?.defaultRenewalTime
         case "course":
             orderStates[job] = ACMEOrderState(record: text)
-            changedAt[job] = now
-            holders[job] = nil
+            lastChangeByJob[job] = now
+            acknowledgingMembers[job] = nil
         // A kind of record that only later releases know.
         default: break
         }

@@ -3,7 +3,7 @@ extension CertificateStateMachine {
     /// Whether a job is due.
     ///
     /// A started job may turn out not to be, once the ACME server's response has corrected the clock.
-    func isDue(_ job: CertificateJob) -> Bool { dueAt(job).map { $0 <= wall } ?? false }
+    func isDue(_ job: CertificateJob) -> Bool { dueAt(job).map { $0 <= wallClockSeconds } ?? false }
 
     /// When a job is due, in seconds since 1970; nil when it is not needed, or needs the account first.
     func dueAt(_ job: CertificateJob) -> Int? {
@@ -14,7 +14,9 @@ extension CertificateStateMachine {
         }
         guard accounts[job.authority] != nil else { return nil }
         var due = 0
-        if let renewal = renewals[job], orderState.isRenewalRequested != true { due = orderState.renewAt ?? renewal }
+        if let renewal = defaultRenewalTimes[job], orderState.isRenewalRequested != true {
+            due = orderState.renewAt ?? renewal
+        }
         return max(due, backoffEnd(orderState))
     }
 
@@ -27,7 +29,7 @@ extension CertificateStateMachine {
 
     /// Whether all failed attempts used settings different from this node's.
     private func hasUntriedSettings(_ orderState: ACMEOrderState) -> Bool {
-        guard let tried = orderState.failedSettings, let desired, tried.count < Self.triedSettingsMax else {
+        guard let tried = orderState.failedSettings, let desired, tried.count < Self.maxTriedSettings else {
             return false
         }
         return !tried.contains(desired.settings)
@@ -37,17 +39,17 @@ extension CertificateStateMachine {
     ///
     /// Members exchange messages all the time, and most of these change nothing.
     mutating func reviewWhenDue() {
-        if needsReview || reviewAt.map({ $0 <= now }) ?? false {
+        if needsReview || nextReviewAt.map({ $0 <= now }) ?? false {
             needsReview = false
-            review()
-            reviewAt = nextWake
-        } else if let reviewAt {
-            wake(at: reviewAt)
+            reviewJobs()
+            nextReviewAt = nextWake
+        } else if let nextReviewAt {
+            wake(at: nextReviewAt)
         }
     }
 
     /// Checks all jobs and starts those that this node is responsible for.
-    private mutating func review() {
+    private mutating func reviewJobs() {
         guard let desired, isSynchronized else { return }
         updateContact(desired)
         for name in [""] + desired.names {
@@ -57,12 +59,12 @@ extension CertificateStateMachine {
                 releaseClaim(job)
                 continue
             }
-            if due <= wall {
+            if due <= wallClockSeconds {
                 claimIfFirst(job)
             } else {
                 releaseClaim(job)
                 // Wake at least hourly, since the wall clock may be adjusted.
-                wake(at: now + min(.seconds(due - wall), .seconds(3_600)))
+                wake(at: now + min(.seconds(due - wallClockSeconds), .seconds(3_600)))
             }
             if !name.isEmpty { pollRenewalInfo(job) }
         }
@@ -81,21 +83,21 @@ extension CertificateStateMachine {
     }
 
     private mutating func releaseClaim(_ job: CertificateJob) {
-        waiting[job] = nil
-        guard claims.removeValue(forKey: job) != nil else { return }
+        dueSinceByJob[job] = nil
+        guard claimTimeByJob.removeValue(forKey: job) != nil else { return }
         // Another job may be claimed now.
         needsReview = true
-        if orderStates[job]?.owner == own { change(job) { $0.owner = nil } }
+        if orderStates[job]?.owner == localMemberName { updateOrderState(job) { $0.owner = nil } }
     }
 
     /// Claims a job that is due when it is this node's turn.
     private mutating func claimIfFirst(_ job: CertificateJob) {
         let orderState = orderStates[job] ?? ACMEOrderState()
-        if let claimedAt = claims[job] {
-            guard orderState.owner == own else {
+        if let claimedAt = claimTimeByJob[job] {
+            guard orderState.owner == localMemberName else {
                 // The claim of another member won.
-                claims[job] = nil
-                waiting[job] = nil
+                claimTimeByJob[job] = nil
+                dueSinceByJob[job] = nil
                 needsReview = true
                 return claimIfFirst(job)
             }
@@ -103,24 +105,24 @@ extension CertificateStateMachine {
             return beginWhenSettled(job, claimedAt: claimedAt)
         }
         guard !hasDNSConflict(job) else {
-            waiting[job] = nil
+            dueSinceByJob[job] = nil
             return
         }
-        if let owner = orderState.owner, owner != own, otherMembers.contains(owner) {
-            let end = (changedAt[job] ?? now) + Self.abandonTimeout
+        if let owner = orderState.owner, owner != localMemberName, otherMembers.contains(owner) {
+            let end = (lastChangeByJob[job] ?? now) + Self.abandonTimeout
             if now < end {
-                waiting[job] = nil
+                dueSinceByJob[job] = nil
                 return wake(at: end)
             }
         }
-        let since = waiting[job] ?? now
-        waiting[job] = since
-        let turn = since + Self.rankDelay * rank(for: job)
+        let since = dueSinceByJob[job] ?? now
+        dueSinceByJob[job] = since
+        let turn = since + Self.claimDelayPerRank * claimRank(for: job)
         guard now >= turn else { return wake(at: turn) }
-        guard claims.count + runningJobs.count < Self.parallelMax else { return }
-        let own = own
-        change(job) { $0.owner = own }
-        claims[job] = now
+        guard claimTimeByJob.count + runningJobs.count < Self.maxConcurrentJobs else { return }
+        let own = localMemberName
+        updateOrderState(job) { $0.owner = own }
+        claimTimeByJob[job] = now
         beginWhenSettled(job, claimedAt: now)
     }
 
@@ -130,9 +132,9 @@ extension CertificateStateMachine {
     private mutating func hasDNSConflict(_ job: CertificateJob) -> Bool {
         guard let desired, desired.challenges == [.dns], !job.isAccount else { return false }
         return conflictingJobs(of: job, desired).contains { sibling in
-            if runningJobs[sibling] != nil || claims[sibling] != nil { return true }
+            if runningJobs[sibling] != nil || claimTimeByJob[sibling] != nil { return true }
             guard let owner = orderStates[sibling]?.owner, otherMembers.contains(owner) else { return false }
-            let end = (changedAt[sibling] ?? now) + Self.abandonTimeout
+            let end = (lastChangeByJob[sibling] ?? now) + Self.abandonTimeout
             if now < end { wake(at: end) }
             return now < end
         }
@@ -161,11 +163,11 @@ extension CertificateStateMachine {
     }
 
     /// Returns the number of live members ranked ahead of this node for the job.
-    private mutating func rank(for job: CertificateJob) -> Int {
-        if let rank = ranks[job] { return rank }
-        let mine = (StableHash.hash("\(own) \(job.name)"), own)
+    private mutating func claimRank(for job: CertificateJob) -> Int {
+        if let rank = claimRankByJob[job] { return rank }
+        let mine = (StableHash.hash("\(localMemberName) \(job.name)"), localMemberName)
         let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < mine }
-        ranks[job] = rank
+        claimRankByJob[job] = rank
         return rank
     }
 
@@ -174,7 +176,7 @@ extension CertificateStateMachine {
         let isAlone = otherMembers.isEmpty
         let end = isAlone ? joinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
         guard !isShared || !isAlone && isReplicated(job) || now >= end else { return wake(at: end) }
-        claims[job] = nil
+        claimTimeByJob[job] = nil
         runningJobs[job] = desired?.settings ?? ""
         let (orderState, account, before) = (
             orderStates[job] ?? ACMEOrderState(), accounts[job.authority], certificates[job]
@@ -211,7 +213,7 @@ extension CertificateStateMachine {
 
     /// Polls the ACME server for renewal information if this node ranks first for the job.
     private mutating func pollRenewalInfo(_ job: CertificateJob) {
-        guard renewals[job] != nil else { return }
+        guard defaultRenewalTimes[job] != nil else { return }
         // Poll within the first minute, then at the interval that the server specifies.
         let due = renewalInfoDueAt[job] ?? joinedAt + .seconds(10 + Int64(StableHash.hash(job.name) % 50))
         renewalInfoDueAt[job] = due
@@ -219,7 +221,7 @@ extension CertificateStateMachine {
         // The response replaces this time. Otherwise check again in an hour, in case the polling member is gone.
         renewalInfoDueAt[job] = now + .seconds(3_600)
         wake(at: now + .seconds(3_600))
-        if rank(for: job) == 0, let certificate = certificates[job] {
+        if claimRank(for: job) == 0, let certificate = certificates[job] {
             effects.append(.fetchRenewalInfo(job, certificate))
         }
     }
@@ -233,7 +235,7 @@ package struct CertificateStatus: Sendable, Equatable {
     /// The certificate's expiry in Unix seconds.
     package var notAfter: Int?
     /// When the next order is due, which is never in the past.
-    package var nextAt: Int?
+    package var nextOrderAt: Int?
     package var orderedBy: String?
     /// Attempts that failed since the last certificate.
     package var failures: Int
@@ -274,7 +276,7 @@ extension CertificateStateMachine {
                 name: name,
                 issuer: certificate?.issuer,
                 notAfter: certificate?.notAfter,
-                nextAt: due.map { max($0, wall) },
+                nextOrderAt: due.map { max($0, wallClockSeconds) },
                 orderedBy: orderState.owner,
                 failures: max(orderState.failures, accounts[desired.authority] == nil ? account?.failures ?? 0 : 0),
                 error: orderState.error ?? (accounts[desired.authority] == nil ? account?.error : nil),

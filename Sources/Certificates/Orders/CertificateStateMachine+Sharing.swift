@@ -2,13 +2,13 @@
 extension CertificateStateMachine {
     mutating func apply(_ members: [String]) {
         let known = Set(otherMembers)
-        otherMembers = members.filter { $0 != own }.sorted()
-        ranks = [:]
+        otherMembers = members.filter { $0 != localMemberName }.sorted()
+        claimRankByJob = [:]
         for member in known.subtracting(otherMembers) {
-            pulling.remove(member)
-            pullingAgain.remove(member)
+            pullsInProgress.remove(member)
+            membersToPullAgain.remove(member)
         }
-        if isJoined, pulling.isEmpty { synchronized() }
+        if isJoined, pullsInProgress.isEmpty { markSynchronized() }
         let new = otherMembers.filter { !known.contains($0) }
         guard !new.isEmpty else { return }
         // After a partition each side may have records that the other one lacks.
@@ -31,35 +31,35 @@ extension CertificateStateMachine {
 
     /// Notes that a member has the records with these hashes; nil stands for all records of this node.
     mutating func recordHolder(_ member: String, having hashes: Set<UInt64>?) {
-        for job in Set(claims.keys).union(pendingReplications.keys) {
+        for job in Set(claimTimeByJob.keys).union(pendingReplications.keys) {
             guard let hash = store.hash(of: job.orderStateSubject), hashes?.contains(hash) ?? true else { continue }
-            if holders[job, default: []].insert(member).inserted { needsReview = true }
+            if acknowledgingMembers[job, default: []].insert(member).inserted { needsReview = true }
         }
     }
 
     private mutating func pull(from member: String) {
-        guard pulling.insert(member).inserted else {
-            pullingAgain.insert(member)
+        guard pullsInProgress.insert(member).inserted else {
+            membersToPullAgain.insert(member)
             return
         }
         effects.append(.pull(from: member, having: store.fingerprints))
     }
 
     mutating func receive(_ records: [SharedRecord]?, from member: String) {
-        guard pulling.remove(member) != nil else { return }
+        guard pullsInProgress.remove(member) != nil else { return }
         var isNew = false
         for record in records ?? [] where apply(record) { isNew = true }
         if isNew { needsSaving = true }
-        if pullingAgain.remove(member) != nil || isNew {
+        if membersToPullAgain.remove(member) != nil || isNew {
             // Responses are size-limited, so there may be more. The next request also acknowledges these records.
             pull(from: member)
-        } else if isJoined, pulling.isEmpty || records != nil {
+        } else if isJoined, pullsInProgress.isEmpty || records != nil {
             // One response is enough, since the members have the same records.
-            synchronized()
+            markSynchronized()
         }
     }
 
-    mutating func synchronized() {
+    mutating func markSynchronized() {
         guard !isSynchronized else { return }
         isSynchronized = true
         needsReview = true
@@ -68,7 +68,7 @@ extension CertificateStateMachine {
 
     /// Whether all other members have this node's record of the job's state, so that none can have claimed the job itself.
     func isReplicated(_ job: CertificateJob) -> Bool {
-        let holders = holders[job] ?? []
+        let holders = acknowledgingMembers[job] ?? []
         return otherMembers.allSatisfy { holders.contains($0) }
     }
 

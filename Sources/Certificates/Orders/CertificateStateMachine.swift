@@ -9,7 +9,7 @@ struct CertificateStateMachine: Sendable {
         /// Time since an arbitrary origin; never goes back.
         var monotonic: Duration
         /// Seconds since 1970 by this node's clock, which may be wrong.
-        var wall: Int
+        var wallClockSeconds: Int
     }
 
     /// The certificates that the configuration requires.
@@ -128,13 +128,13 @@ struct CertificateStateMachine: Sendable {
     }
 
     /// The maximum number of concurrent jobs per node.
-    static let parallelMax = 8
+    static let maxConcurrentJobs = 8
     /// How long a lone node waits before its first order, so that nodes starting together can find each other.
     static let startupDelay = Duration.seconds(3)
     /// How long a claim waits for members that do not confirm it: one that takes longer is most likely gone.
     static let claimTimeout = Duration.seconds(10)
     /// How long each member has to claim a job before the next in rank may.
-    static let rankDelay = Duration.seconds(10)
+    static let claimDelayPerRank = Duration.seconds(10)
     /// After this long without progress a job counts as abandoned, even if its member is alive.
     static let abandonTimeout = Duration.seconds(900)
     /// The longest interval between progress reports of a waiting job.
@@ -146,9 +146,9 @@ struct CertificateStateMachine: Sendable {
     /// The number of distinct failed settings after which backoff applies to all.
     ///
     /// Each member may have different settings.
-    static let triedSettingsMax = 32
+    static let maxTriedSettings = 32
     /// The maximum backoff in seconds after a temporary failure.
-    static let temporaryBackoffMax = 3_600
+    static let maxTemporaryBackoff = 3_600
     /// How long validation is delayed for members that do not acknowledge the challenge responses.
     static let replicationTimeout = Duration.seconds(2)
     /// The minimum interval between digest announcements.
@@ -156,12 +156,12 @@ struct CertificateStateMachine: Sendable {
     /// The clock skew, in seconds, above which the ACME server's time is used.
     static let clockTolerance = 300
 
-    var own: String
+    var localMemberName: String
     /// Whether there may be other members.
     let isShared: Bool
     var now = Duration.zero
     /// Unix seconds, corrected to the ACME server's clock once that is known.
-    var wall = 0
+    var wallClockSeconds = 0
     var clockOffset = 0
     var store = RecordStore()
     /// The decoded account records, by ACME directory URL.
@@ -169,7 +169,7 @@ struct CertificateStateMachine: Sendable {
     var certificates: [CertificateJob: IssuedCertificate] = [:]
     var orderStates: [CertificateJob: ACMEOrderState] = [:]
     /// Each certificate's default renewal time, used if the CA suggests none.
-    var renewals: [CertificateJob: Int] = [:]
+    var defaultRenewalTimes: [CertificateJob: Int] = [:]
     var desired: DesiredState?
     /// A cache of the jobs that use each domain's DNS-01 record.
     var jobsByDomain: [String: [CertificateJob]]?
@@ -177,31 +177,31 @@ struct CertificateStateMachine: Sendable {
     var needsContactUpdate = false
     var otherMembers: [String] = []
     /// A cache of this node's rank for each job.
-    var ranks: [CertificateJob: Int] = [:]
+    var claimRankByJob: [CertificateJob: Int] = [:]
     var isJoined = false
     var joinedAt = Duration.zero
     var isSynchronized = false
-    var pulling: Set<String> = []
+    var pullsInProgress: Set<String> = []
     /// Members that announced new records during a pull, and so must be pulled again.
-    var pullingAgain: Set<String> = []
+    var membersToPullAgain: Set<String> = []
     /// The members that have acknowledged each job's current record, for jobs that are waiting for replication.
-    var holders: [CertificateJob: Set<String>] = [:]
+    var acknowledgingMembers: [CertificateJob: Set<String>] = [:]
     /// When each unclaimed job became due.
-    var waiting: [CertificateJob: Duration] = [:]
+    var dueSinceByJob: [CertificateJob: Duration] = [:]
     /// Jobs that this node has claimed and not begun, with the time of the claim.
-    var claims: [CertificateJob: Duration] = [:]
+    var claimTimeByJob: [CertificateJob: Duration] = [:]
     /// The running jobs and the settings hash that each started with.
     var runningJobs: [CertificateJob: String] = [:]
     /// When each job started replicating its challenge responses.
     var pendingReplications: [CertificateJob: Duration] = [:]
     /// When the state of a job changed last.
-    var changedAt: [CertificateJob: Duration] = [:]
+    var lastChangeByJob: [CertificateJob: Duration] = [:]
     /// When to poll each certificate's renewal information next.
     var renewalInfoDueAt: [CertificateJob: Duration] = [:]
     /// Whether anything that affects job scheduling has changed since the last review.
     var needsReview = true
     /// When the next review is due if nothing changes before.
-    var reviewAt: Duration?
+    var nextReviewAt: Duration?
     var needsAnnouncement = false
     var announcedAt = Duration.seconds(-1)
     var announcedDigest: UInt64?
@@ -236,12 +236,12 @@ struct CertificateStateMachine: Sendable {
         advance(to: moment)
         let known = RecordExchange.hashes(of: query)
         recordHolder(member, having: known)
-        return (CanonicalJSON.encode(store.missing(from: known, sizeMax: RecordExchange.sizeMax)), finish())
+        return (CanonicalJSON.encode(store.missingRecords(from: known, maxSize: RecordExchange.maxSize)), finish())
     }
 
     private mutating func advance(to moment: EventTime) {
         now = max(now, moment.monotonic)
-        wall = moment.wall + clockOffset
+        wallClockSeconds = moment.wallClockSeconds + clockOffset
     }
 
     private mutating func finish() -> [Effect] {

@@ -29,7 +29,7 @@ package final class IssuedCertificates: Sendable {
     /// It can be long, since no client trusts it.
     private static let placeholderLifetime = 10 * 365 * 86_400
     /// The maximum number of names in a placeholder.
-    private static let placeholderNamesMax = 100
+    private static let maxPlaceholderNames = 100
 
     private let state = NIOLockedValueBox(State())
     private let hasALPNChallenges = Atomic(false)
@@ -103,7 +103,7 @@ package final class IssuedCertificates: Sendable {
             let identity = TLSIdentity(name: "proof", chain: pem, key: key.pem)
         else { return nil }
         var tls = TLSConfiguration.makeServerConfiguration(
-            certificateChain: identity.sources,
+            certificateChain: identity.certificateSources,
             privateKey: .privateKey(identity.key)
         )
         tls.minimumTLSVersion = .tlsv12
@@ -136,7 +136,7 @@ package final class IssuedCertificates: Sendable {
                 if !identities.contains(where: { $0.isSame(as: identity) }) { identities.append(identity) }
             }
         }
-        missing = Array(missing.prefix(Self.placeholderNamesMax))
+        missing = Array(missing.prefix(Self.maxPlaceholderNames))
         return identities + (missing.isEmpty ? [] : [self.placeholder(for: missing)].compactMap(\.self))
     }
 

@@ -6,7 +6,7 @@ import Glibc
 /// The local settings that affect ACME orders: the `certificates` section and the files it references.
 struct OrderSettings: Sendable {
     /// The maximum number of bytes read per file, since hook programs may be large.
-    private static let sizeMax = 1 << 20
+    private static let maxSize = 1 << 20
 
     let section: ACMESettings
     /// A hash of the section and its files.
@@ -38,7 +38,7 @@ struct OrderSettings: Sendable {
     /// Returns a string that changes with a file's content and permissions.
     private static func content(_ path: String) -> String {
         do throws(FileReadError) {
-            let file = try FileContents(path: path, maxSize: self.sizeMax, isRegular: true)
+            let file = try FileContents(path: path, maxSize: self.maxSize, isRegular: true)
             let hash = Base64.text(of: SHA256.hash(file.bytes), as: .url)
             return "\(file.status.st_mode) \(file.status.st_size) \(hash)"
         } catch {

@@ -13,25 +13,25 @@ struct SharedRecord: Codable, Sendable, Hashable {
     /// Decides between two records of one generation.
     ///
     /// For a certificate it is the expiry, so the one that is valid longer wins.
-    var rank: UInt64
+    var tieBreaker: UInt64
     /// The contents as JSON.
     var text: String
 
     private enum CodingKeys: String, CodingKey {
         case subject = "subject"
         case generation = "generation"
-        case rank = "rank"
+        case tieBreaker = "rank"
         case text = "text"
     }
 
     /// Whether this record supersedes another with the same subject.
     func wins(over other: SharedRecord) -> Bool {
-        (generation, rank, text) > (other.generation, other.rank, other.text)
+        (generation, tieBreaker, text) > (other.generation, other.tieBreaker, other.text)
     }
 
     /// A hash that is the same on every node.
     var hash: UInt64 {
-        let bytes = Array("\(subject)\n\(generation) \(rank)\n\(text)".utf8)
+        let bytes = Array("\(subject)\n\(generation) \(tieBreaker)\n\(text)".utf8)
         return SHA256.hash(bytes).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 }
@@ -41,11 +41,11 @@ struct RecordStore: Sendable {
     /// The maximum number of records.
     ///
     /// A name needs two per CA, so this is enough for 15,000 names.
-    static let countMax = 30_000
+    static let maxCount = 30_000
     /// The maximum size of a record's JSON in bytes.
-    static let textMax = 64 << 10
+    static let maxRecordSize = 64 << 10
     /// The highest generation that is accepted, so that there is always a next one.
-    static let generationMax: UInt64 = 1 << 62
+    static let maxGeneration: UInt64 = 1 << 62
 
     private(set) var records: [String: SharedRecord] = [:]
     private var hashes: [String: UInt64] = [:]
@@ -56,12 +56,12 @@ struct RecordStore: Sendable {
     ///
     /// - Returns: Whether the record was stored.
     mutating func store(_ record: SharedRecord) -> Bool {
-        guard record.subject.utf8.count <= 2_048, record.text.utf8.count <= Self.textMax,
-            record.generation <= Self.generationMax
+        guard record.subject.utf8.count <= 2_048, record.text.utf8.count <= Self.maxRecordSize,
+            record.generation <= Self.maxGeneration
         else { return false }
         if let present = records[record.subject] {
             guard record.wins(over: present) else { return false }
-        } else if records.count >= Self.countMax {
+        } else if records.count >= Self.maxCount {
             return false
         }
         let hash = record.hash
@@ -77,12 +77,12 @@ struct RecordStore: Sendable {
     var fingerprints: [UInt64] { Array(hashes.values) }
 
     /// Returns the records whose hashes are not in `known`, up to the response size limit.
-    func missing(from known: Set<UInt64>, sizeMax: Int) -> [SharedRecord] {
+    func missingRecords(from known: Set<UInt64>, maxSize: Int) -> [SharedRecord] {
         var (size, missing) = (0, [SharedRecord]())
         for (subject, hash) in hashes.sorted(by: { $0.key < $1.key }) where !known.contains(hash) {
             guard let record = records[subject] else { continue }
             size += record.text.utf8.count + subject.utf8.count + 100
-            guard size <= sizeMax || missing.isEmpty else { return missing }
+            guard size <= maxSize || missing.isEmpty else { return missing }
             missing.append(record)
         }
         return missing
@@ -92,7 +92,7 @@ struct RecordStore: Sendable {
 /// The messages by which members exchange records.
 enum RecordExchange {
     /// The maximum response size in bytes, unless a single record is larger.
-    static let sizeMax = 1 << 20
+    static let maxSize = 1 << 20
 
     /// Encodes a pull request: the requester's record hashes, eight bytes each.
     static func encodeRequest(having hashes: [UInt64]) -> [UInt8] {

@@ -6,7 +6,7 @@ import HTTPWire
 package enum BackendSNI {
     /// Returns the `Host` of an outgoing request head, or nil if it is missing or an IP address.
     package static func inHead(_ head: UnsafeRawBufferPointer) -> String? {
-        HeaderLines.list(of: "host", in: head).flatMap { self.ofHost(String(decoding: $0, as: UTF8.self)) }
+        HeaderLines.joinedValues(of: "host", in: head).flatMap { self.ofHost(String(decoding: $0, as: UTF8.self)) }
     }
 
     /// Strips the port and trailing dot from a host; returns nil for an IP address.

@@ -15,7 +15,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     package let configured: Pool.TLS
     package let watch: NIOLockedValueBox<FileWatch>
     private let current: NIOLockedValueBox<Snapshot>
-    private let failures: FailureLog?
+    private let failureLog: FailureLog?
 
     /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
@@ -41,9 +41,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// Failed handshakes are logged to `failures`, if given.
     ///
     /// - Throws: ``TLSFileError`` for an unusable file.
-    package init(_ configured: Pool.TLS, failures: FailureLog? = nil) throws {
+    package init(_ configured: Pool.TLS, failureLog: FailureLog? = nil) throws {
         self.configured = configured
-        self.failures = failures
+        self.failureLog = failureLog
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
         self.current = NIOLockedValueBox(try Self.load(configured, previous: nil))
     }
@@ -53,7 +53,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// Logs a warning if certificate verification is disabled.
     package static func make(for pool: Pool, logger: Logger) throws -> BackendTLS? {
         guard let configured = pool.tls else { return nil }
-        let tls = try BackendTLS(configured, failures: FailureLog(pool: pool.name, logger: logger))
+        let tls = try BackendTLS(configured, failureLog: FailureLog(pool: pool.name, logger: logger))
         if !configured.verifies {
             logger.warning(
                 "the certificates of this pool's backends are not verified",
@@ -151,13 +151,13 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         // With TLS 1.3, a backend reports a missing or rejected client certificate only after the handshake.
         guard !isSecured || tlsError?.kind == .alert else { return }
         let reason = tlsError?.text ?? BackendTLSError.text(ofEnd: error)
-        self.failures?.log(reason, backend: backend, host: host)
+        self.failureLog?.log(reason, backend: backend, host: host)
     }
 
     /// Logs the reason if a backend connection failed to open because of TLS.
     package func handshakeFailed(_ error: any Error, at backend: String, host: String? = nil) {
         guard let reason = BackendTLSError(error)?.text else { return }
-        self.failures?.log(reason, backend: backend, host: host)
+        self.failureLog?.log(reason, backend: backend, host: host)
     }
 
     /// Returns the name that the backend's certificate must match, or nil to match its IP address.
@@ -213,7 +213,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         tls.applicationProtocols = protocols
         tls.shutdownTimeout = self.shutdownTimeout
         if let identity {
-            tls.certificateChain = identity.sources
+            tls.certificateChain = identity.certificateSources
             tls.privateKey = .privateKey(identity.key)
         }
         do {

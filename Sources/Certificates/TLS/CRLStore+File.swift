@@ -7,7 +7,7 @@ extension CRLStore {
     /// The size limit in bytes.
     ///
     /// CRLs with a million entries take about 64 MB in PEM.
-    private static let sizeMax = 64 << 20
+    private static let maxSize = 64 << 20
 
     /// Loads a listener's CRL file, or returns nil if none is configured; blocks.
     init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFileError) {
@@ -16,7 +16,7 @@ extension CRLStore {
     }
 
     private init(path: String, _ authorities: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
-        let content = try FileContent(path: path, sizeMax: Self.sizeMax)
+        let content = try FileContent(path: path, maxSize: Self.maxSize)
         do throws(LoadError) {
             try self.init(content.bytes, of: authorities.compactMap { try? $0.toDERBytes() })
         } catch {
@@ -83,7 +83,7 @@ extension CRLStore.Limitation {
         switch self {
         case .delta: "lists only changes since an earlier one (delta)"
         case .onlyCACerts: "covers only CA certificates"
-        case .clients: "covers only end-entity certificates"
+        case .onlyUserCerts: "covers only end-entity certificates"
         case .onlyAttributeCerts: "covers only attribute certificates"
         case .onlySomeReasons: "covers only some revocation reasons"
         case .distributionPoint: "covers only certificates that name its distribution point"

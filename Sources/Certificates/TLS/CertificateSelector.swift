@@ -4,7 +4,7 @@ package import HTTPWire
 package final class CertificateSelector: Sendable {
     private let names: [[String]]
     private let keyTypes: [CertificateKeyTypes]
-    private let all: ServerNameIndex
+    private let allNames: ServerNameIndex
     /// A name index per key type; empty if all certificates have the same type.
     private let namesByKeyType: [(kind: CertificateKeyTypes, names: ServerNameIndex)]
     /// The key types that the listener's TLS 1.2 cipher suites allow.
@@ -22,7 +22,7 @@ package final class CertificateSelector: Sendable {
         let (names, keyTypes) = (certificates.map(\.names), certificates.map(\.kind))
         self.names = names
         self.keyTypes = keyTypes
-        self.all = ServerNameIndex(names)
+        self.allNames = ServerNameIndex(names)
         let present = Set(keyTypes)
         self.namesByKeyType =
             present.count < 2
@@ -36,12 +36,12 @@ package final class CertificateSelector: Sendable {
     var alternatives: [Int] {
         guard !self.namesByKeyType.isEmpty else { return [] }
         return self.names.indices.filter { index in
-            index > 0 && self.names[index].contains { self.all.index(for: $0) != index }
+            index > 0 && self.names[index].contains { self.allNames.index(for: $0) != index }
         }
     }
 
     /// Returns the index of the first certificate for an SNI name, ignoring key types.
-    package func certificateIndex(forName name: String?) -> Int { self.all.indexOrDefault(for: name) }
+    package func certificateIndex(forName name: String?) -> Int { self.allNames.indexOrDefault(for: name) }
 
     /// The index of the certificate for a client with this ClientHello.
     package func certificateIndex(for hello: ClientHello) -> Int {
@@ -50,14 +50,14 @@ package final class CertificateSelector: Sendable {
         guard !self.namesByKeyType.isEmpty, !known.contains(self.keyTypes[first]) else { return first }
         // Without an SNI match, use the first certificate or one for the same host with a supported key type.
         let names = [hello.serverName, self.names[0].first].compactMap(\.self)
-        guard let name = names.first(where: { self.all.index(for: $0) != nil }) else { return first }
+        guard let name = names.first(where: { self.allNames.index(for: $0) != nil }) else { return first }
         return self.namesByKeyType.filter { known.contains($0.kind) }.compactMap { $0.names.index(for: name) }.min()
             ?? first
     }
 
     /// Whether `host` is covered by another certificate but not by the one at `index`.
     package func isMisdirected(_ host: String, than index: Int) -> Bool {
-        guard let first = self.all.index(for: host), first != index else { return false }
+        guard let first = self.allNames.index(for: host), first != index else { return false }
         return ServerNameIndex([self.names[index]]).index(for: host) == nil
     }
 }

@@ -4,19 +4,21 @@ package import NIOSSL
 /// Formats a verified client certificate as an Envoy-compatible `X-Forwarded-Client-Cert` value.
 package enum ClientCertificateHeader {
     /// The maximum number of subject alternative names of each type.
-    private static let namesMax = 16
+    private static let maxNameCount = 16
     /// Names are truncated to this many bytes.
-    private static let nameMax = 1_024
+    private static let maxNameLength = 1_024
 
     /// Returns `By=…;Hash=…;Subject="CN=…";URI=…;DNS=…`.
     ///
     /// `own` is the listener's certificate, whose URIs become the `By` values.
-    package static func value(of certificate: NIOSSLCertificate, own: NIOSSLCertificate?, subject: String) -> String {
+    package static func value(of certificate: NIOSSLCertificate, serverCertificate: NIOSSLCertificate?, subject: String)
+        -> String
+    {
         let bytes = (try? certificate.toDERBytes()) ?? []
         let digest = SHA256.hash(bytes).map { self.hexadecimal($0) }.joined()
         let uris = self.names(certificate, .uri)
         return
-            ((own.map { self.names($0, .uri) } ?? []).map { "By=\($0)" }
+            ((serverCertificate.map { self.names($0, .uri) } ?? []).map { "By=\($0)" }
             + ["Hash=\(digest)", "Subject=\"\(subject)\""]
             // `URI=` is written even where there is no URI.
             + (uris.isEmpty ? [""] : uris).map { "URI=\($0)" }
@@ -24,7 +26,7 @@ package enum ClientCertificateHeader {
     }
 
     private static func names(_ certificate: NIOSSLCertificate, _ kind: _SubjectAlternativeName.NameType) -> [String] {
-        certificate._subjectAlternativeNames().filter { $0.nameType == kind }.prefix(self.namesMax)
+        certificate._subjectAlternativeNames().filter { $0.nameType == kind }.prefix(self.maxNameCount)
             .map { self.escaped($0.contents) }
     }
 
@@ -32,7 +34,7 @@ package enum ClientCertificateHeader {
     static func escaped(_ name: some Sequence<UInt8>) -> String {
         var escaped = ""
         for byte in name {
-            guard escaped.utf8.count < self.nameMax else { break }
+            guard escaped.utf8.count < self.maxNameLength else { break }
             switch byte {
             case UInt8(ascii: ";"), UInt8(ascii: ","), UInt8(ascii: "\""): escaped += "%\(self.hexadecimal(byte))"
             case 0x21...0x7E: escaped.unicodeScalars.append(UnicodeScalar(byte))

@@ -6,13 +6,13 @@ enum ExpiryWarning {
     /// The longest warning period in seconds.
     ///
     /// A 90-day certificate is normally renewed with twice this time left.
-    private static let warningPeriodMax = 14 * 86_400
+    private static let maxWarningPeriod = 14 * 86_400
 
     /// Returns a warning if the validity period ends soon, but not once it has ended.
     ///
     /// Times are Unix seconds. Short lifetimes get a shorter warning period, since they are renewed later.
     static func message(_ name: String, from begin: Int, to end: Int, at now: Int) -> String? {
-        guard begin <= now, now <= end, end - now < min(self.warningPeriodMax, (end - begin) / 5) else { return nil }
+        guard begin <= now, now <= end, end - now < min(self.maxWarningPeriod, (end - begin) / 5) else { return nil }
         return "\(name) expires on \(UTCDateFormat.format(end)); renew it"
     }
 

@@ -3,7 +3,7 @@ import Base
 /// The contents of a small file.
 package struct FileContent: Sendable {
     /// The default size limit in bytes, about four times a bundle of all public CAs.
-    static let sizeMax = 1 << 20
+    static let maxSize = 1 << 20
 
     package let bytes: [UInt8]
     let stamp: FileStamp
@@ -11,10 +11,10 @@ package struct FileContent: Sendable {
     /// Reads a file; blocks, so never on an event loop.
     ///
     /// - Throws: ``TLSFileError`` when it cannot be read or is too large.
-    package init(path: String, sizeMax: Int = Self.sizeMax) throws(TLSFileError) {
+    package init(path: String, maxSize: Int = Self.maxSize) throws(TLSFileError) {
         do throws(FileReadError) {
             // Only a regular file will do, since files in use are read several times.
-            let file = try FileContents(path: path, maxSize: sizeMax, isRegular: true)
+            let file = try FileContents(path: path, maxSize: maxSize, isRegular: true)
             self.bytes = file.bytes
             self.stamp = FileStamp(file.status)
         } catch {
@@ -23,8 +23,8 @@ package struct FileContent: Sendable {
             }
             throw .unreadable(path, code)
         }
-        guard self.bytes.count <= sizeMax else {
-            throw TLSFileError(path, "is larger than \(sizeMax >> 20) MiB; use a smaller file")
+        guard self.bytes.count <= maxSize else {
+            throw TLSFileError(path, "is larger than \(maxSize >> 20) MiB; use a smaller file")
         }
     }
 }

@@ -129,7 +129,11 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// The subject of a client's certificate, and its value of `X-Forwarded-Client-Cert`.
     package func describe(client certificate: NIOSSLCertificate) -> (subject: String, field: [UInt8]) {
         let subject = SubjectFormatter.format(der: (try? certificate.toDERBytes()) ?? [])
-        let field = ClientCertificateHeader.value(of: certificate, own: self.onlyCertificate, subject: subject)
+        let field = ClientCertificateHeader.value(
+            of: certificate,
+            serverCertificate: self.onlyCertificate,
+            subject: subject
+        )
         return (subject, Array(field.utf8))
     }
 
@@ -139,7 +143,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     package func unloggedRejections(at now: Int) -> [String] {
         guard let path = self.configured.clientCertificates?.crlFile else { return [] }
         let reasons = self.current.withLockedValue { $0.revocations }?.rejections(at: now) ?? []
-        return self.logThrottle.withLockedValue { $0.due(reasons.map { "\(path): \($0)" }, at: now) }
+        return self.logThrottle.withLockedValue { $0.reasonsToLog(reasons.map { "\(path): \($0)" }, at: now) }
     }
 
     /// Returns expiry warnings, except for ACME certificates, which renew automatically.
@@ -271,7 +275,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     ) throws -> NIOSSLContext {
         guard let first = identities.first else { throw TLSFileError("", "a listener needs a certificate") }
         var tls = TLSConfiguration.makeServerConfiguration(
-            certificateChain: first.sources,
+            certificateChain: first.certificateSources,
             privateKey: .privateKey(first.key)
         )
         tls.minimumTLSVersion = configured.minimumVersion.version
@@ -289,7 +293,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             let names = ServerNameIndex(identities.map(\.names))
             let overrides = identities.map { identity in
                 var override = NIOSSLContextConfigurationOverride()
-                override.certificateChain = identity.sources
+                override.certificateChain = identity.certificateSources
                 override.privateKey = .privateKey(identity.key)
                 return override
             }

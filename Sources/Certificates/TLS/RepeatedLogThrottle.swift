@@ -8,7 +8,7 @@ package struct RepeatedLogThrottle: Sendable {
     package init(interval: Int) { self.interval = interval }
 
     /// Returns those of the current reasons that should be logged at `now`, in Unix seconds.
-    package mutating func due(_ reasons: [String], at now: Int) -> [String] {
+    package mutating func reasonsToLog(_ reasons: [String], at now: Int) -> [String] {
         let before = self.lastLoggedAt
         let due = reasons.filter { reason in
             before[reason].map { !($0..<$0 + self.interval).contains(now) } ?? true

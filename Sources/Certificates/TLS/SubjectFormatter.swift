@@ -3,7 +3,7 @@ import Cryptography
 /// Formats a certificate's subject per RFC 2253, most specific part first, as OpenSSL and Envoy do.
 package enum SubjectFormatter {
     /// Subjects are truncated to this many bytes.
-    private static let sizeMax = 4_096
+    private static let maxSize = 4_096
 
     /// Returns the subject of a DER certificate, or an empty string if it is malformed.
     package static func format(der: [UInt8]) -> String {
@@ -26,9 +26,9 @@ package enum SubjectFormatter {
             parts.append(attributes.reversed().joined(separator: "+"))
         }
         let text = Array(parts.reversed().joined(separator: ",").utf8)
-        guard text.count > self.sizeMax else { return String(decoding: text, as: UTF8.self) }
+        guard text.count > self.maxSize else { return String(decoding: text, as: UTF8.self) }
         // An escape is not cut in half, since it would change what follows.
-        let cut = text.prefix(self.sizeMax)
+        let cut = text.prefix(self.maxSize)
         let end = cut.suffix(2).firstIndex(of: UInt8(ascii: "\\")) ?? cut.endIndex
         return String(decoding: cut[..<end], as: UTF8.self)
     }
@@ -36,7 +36,7 @@ package enum SubjectFormatter {
     private static func format(ofAttribute attribute: ArraySlice<UInt8>) -> String? {
         var reader = DERReader(attribute)
         guard let type = reader.take(tag: 0x06) else { return nil }
-        let (identifier, whole) = (DERReader.dotted(type), reader.rest)
+        let (identifier, whole) = (DERReader.dottedOID(type), reader.rest)
         guard let name = self.attributeNames[identifier], let tag = whole.first, let value = reader.take(tag: tag),
             let text = self.string(value, tag: tag)
         else {

@@ -88,7 +88,7 @@ package struct TLSIdentity: Sendable {
     }
 
     /// The chain in NIOSSL's format.
-    var sources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
+    var certificateSources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
 
     /// Whether names, certificates and key are the same, whatever files they are in.
     func isSame(as other: TLSIdentity) -> Bool {

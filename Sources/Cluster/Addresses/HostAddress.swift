@@ -33,7 +33,7 @@ struct HostAddress: Equatable {
     }
 
     /// Returns the first externally usable address of the other IP version on the same interface as `address`.
-    static func sibling(of address: PeerAddress, among host: [HostAddress]) -> PeerAddress? {
+    static func otherFamilyAddress(of address: PeerAddress, among host: [HostAddress]) -> PeerAddress? {
         guard let interface = host.first(where: { $0.bytes == address.bytes })?.interface else { return nil }
         return host.lazy
             .filter { $0.interface == interface && $0.bytes.count != address.bytes.count }

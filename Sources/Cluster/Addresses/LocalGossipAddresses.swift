@@ -51,7 +51,7 @@ struct LocalGossipAddresses: Sendable {
         }
         let isIPv4 = bound.protocol == .inet
         let sources = { (seeds: [PeerAddress]) in
-            Self.sources(towards: seeds, port: port, isIPv4: isIPv4).first { !$0.isLoopback }
+            Self.sourceAddresses(towards: seeds, port: port, isIPv4: isIPv4).first { !$0.isLoopback }
         }
         if let address = sources(seeds.filter { !isOnThisHost($0) }) {
             self.advertised = address
@@ -72,8 +72,8 @@ struct LocalGossipAddresses: Sendable {
         let isFirstIPv4 = self.advertised.isIPv4
         let others = seeds.filter { !isOnThisHost($0) && $0.isIPv4 != isFirstIPv4 }
         self.secondary =
-            Self.sources(towards: others, port: port, isIPv4: false).first { !$0.isLoopback && !$0.isLinkLocal }
-            ?? HostAddress.sibling(of: self.advertised, among: HostAddress.all())
+            Self.sourceAddresses(towards: others, port: port, isIPv4: false).first { !$0.isLoopback && !$0.isLinkLocal }
+            ?? HostAddress.otherFamilyAddress(of: self.advertised, among: HostAddress.all())
     }
 
     init(bound: SocketAddress, advertised: PeerAddress, secondary: PeerAddress? = nil, reason: SelectionReason) {
@@ -84,13 +84,13 @@ struct LocalGossipAddresses: Sendable {
     }
 
     /// All addresses to advertise; older releases know the first only.
-    var all: [PeerAddress] { [self.advertised] + [self.secondary].compactMap { $0 } }
+    var allAdvertised: [PeerAddress] { [self.advertised] + [self.secondary].compactMap { $0 } }
 
     /// The advertised addresses, formatted for display.
-    var text: String { self.all.map(\.text).joined(separator: ", ") }
+    var displayString: String { self.allAdvertised.map(\.displayString).joined(separator: ", ") }
 
     /// The IP versions that the socket can send to.
-    var versions: IPVersions {
+    var ipVersions: IPVersions {
         guard let bound = PeerAddress(self.bound) else { return [] }
         if self.bound.protocol == .inet6, bound.isUnspecified { return .all }
         return bound.isIPv4 ? .v4 : .v6
@@ -99,7 +99,7 @@ struct LocalGossipAddresses: Sendable {
     /// Merges these newly chosen addresses with the previous ones, which are kept while still valid.
     ///
     /// A host may have several suitable addresses, and members should not flap between them.
-    func keeping(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
+    func preferringPrevious(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
         let isLost = before.isLost(among: hostAddresses)
         let first = (isLost ? self.advertised.isLoopback : self.reason <= before.reason) ? before : self
         // The second address must be of the other IP version than the first.
@@ -107,7 +107,7 @@ struct LocalGossipAddresses: Sendable {
         return LocalGossipAddresses(
             bound: self.bound,
             advertised: first.advertised,
-            secondary: (kept + self.all).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },
+            secondary: (kept + self.allAdvertised).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },
             reason: first.reason
         )
     }
@@ -121,16 +121,16 @@ struct LocalGossipAddresses: Sendable {
     private var isWildcard: Bool { PeerAddress(self.bound)?.isUnspecified ?? true }
 
     /// Whether an address can be sent to from the socket.
-    func canReach(_ address: PeerAddress) -> Bool { self.versions.canReach(address) }
+    func canReach(_ address: PeerAddress) -> Bool { self.ipVersions.canReach(address) }
 
     /// The address to pass to the socket for sending to a member; nil when the socket cannot reach it.
-    func target(_ address: PeerAddress) -> SocketAddress? {
+    func destination(_ address: PeerAddress) -> SocketAddress? {
         guard !address.isUnspecified, self.canReach(address) else { return nil }
         return self.bound.protocol == .inet6 ? address.mappedSocketAddress : address.socketAddress
     }
 
     func isLocal(_ address: PeerAddress, hostAddresses: Set<[UInt8]>) -> Bool {
-        if self.all.contains(address) || address == PeerAddress(self.bound) { return true }
+        if self.allAdvertised.contains(address) || address == PeerAddress(self.bound) { return true }
         guard self.isWildcard, self.bound.port == Int(address.port) else { return false }
         return address.isLoopback || hostAddresses.contains(address.bytes)
     }
@@ -150,17 +150,17 @@ struct LocalGossipAddresses: Sendable {
             PeerAddress(bytes: [192, 0, 2, 1], port: 1),
             PeerAddress(bytes: [0x20, 0x01, 0x0D, 0xB8] + [UInt8](repeating: 0, count: 11) + [1], port: 1),
         ]
-        let sources = Self.sources(towards: elsewhere.compactMap { $0 }, port: port, isIPv4: isIPv4)
+        let sources = Self.sourceAddresses(towards: elsewhere.compactMap { $0 }, port: port, isIPv4: isIPv4)
         return sources.first { !$0.isLoopback } ?? sources.first
             ?? PeerAddress(bytes: isIPv4 ? [127, 0, 0, 1] : [UInt8](repeating: 0, count: 15) + [1], port: port)
     }
 
     /// The source addresses that the kernel would use for each of these targets that it has a route to.
-    private static func sources(towards targets: [PeerAddress], port: UInt16, isIPv4: Bool) -> [PeerAddress] {
-        targets.filter { !isIPv4 || $0.isIPv4 }.compactMap { Self.source(towards: $0, port: port) }
+    private static func sourceAddresses(towards targets: [PeerAddress], port: UInt16, isIPv4: Bool) -> [PeerAddress] {
+        targets.filter { !isIPv4 || $0.isIPv4 }.compactMap { Self.sourceAddress(towards: $0, port: port) }
     }
 
-    private static func source(towards target: PeerAddress, port: UInt16) -> PeerAddress? {
+    private static func sourceAddress(towards target: PeerAddress, port: UInt16) -> PeerAddress? {
         let address = target.socketAddress
         let kind = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue)
         let descriptor = socket(CInt(address.protocol.rawValue), kind, 0)

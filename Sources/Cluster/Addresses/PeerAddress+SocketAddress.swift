@@ -50,8 +50,8 @@ extension PeerAddress {
     }
 
     /// The address formatted for display.
-    var text: String {
-        self.socketAddress.text
+    var displayString: String {
+        self.socketAddress.displayString
     }
 
     private static func v6(_ bytes: [UInt8], port: UInt16, scope: UInt32) -> SocketAddress {
@@ -66,7 +66,7 @@ extension PeerAddress {
 
 extension SocketAddress {
     /// The address formatted for display: `127.0.0.1:7946` or `[::1]:7946`.
-    var text: String {
+    var displayString: String {
         guard let ip = self.ipAddress, let port = self.port else { return self.description }
         return self.protocol == .inet ? "\(ip):\(port)" : "[\(ip)]:\(port)"
     }

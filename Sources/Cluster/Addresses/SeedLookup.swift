@@ -8,11 +8,11 @@ import NIOPosix
 /// may have shut down.
 final class SeedLookup: Sendable {
     /// The lookup function and its timing.
-    struct Intervals: Sendable {
+    struct Options: Sendable {
         /// The normal interval between lookups.
         var interval = Duration.seconds(30)
         /// The interval while a seed has never resolved or the node has not joined.
-        var eagerInterval = Duration.seconds(3)
+        var retryInterval = Duration.seconds(3)
         /// How long a seed must keep failing before it is reported, since other nodes may still be starting.
         var gracePeriod = Duration.seconds(10)
         /// Performs the lookup; blocks.
@@ -23,24 +23,24 @@ final class SeedLookup: Sendable {
         var isClosed = false
         var lastID = 0
         /// The promises of lookups in progress.
-        var waiting: [Int: EventLoopPromise<SeedTable.LookupResult>] = [:]
+        var pendingLookups: [Int: EventLoopPromise<SeedTable.LookupResult>] = [:]
     }
 
     /// The threads that wait for the resolver, which may take half a minute for each name.
     ///
     /// They are separate from `NIOThreadPool.singleton`, whose threads other work needs.
-    private static let resolvers = {
+    private static let threadPool = {
         let threads = NIOThreadPool(numberOfThreads: 4)
         threads.start()
         return threads
     }()
 
-    private let settings: Intervals
+    private let settings: Options
     private let eventLoop: any EventLoop
     private let state = NIOLockedValueBox(State())
 
     /// Creates a resolver that delivers its results on `eventLoop`.
-    init(eventLoop: any EventLoop, settings: Intervals) {
+    init(eventLoop: any EventLoop, settings: Options) {
         self.eventLoop = eventLoop
         self.settings = settings
     }
@@ -53,17 +53,17 @@ final class SeedLookup: Sendable {
         let id: Int? = self.state.withLockedValue { state in
             guard !state.isClosed else { return nil }
             state.lastID += 1
-            state.waiting[state.lastID] = promise
+            state.pendingLookups[state.lastID] = promise
             return state.lastID
         }
         guard let id else {
-            promise.fail(ClusterError.ended)
+            promise.fail(ClusterError.stopped)
             return promise.futureResult
         }
         let resolve = self.settings.resolve
-        Self.resolvers.submit { poolState in
-            guard case .active = poolState else { return self.end(id, .failure(ClusterError.ended)) }
-            self.end(id, .success(resolve(seeds)))
+        Self.threadPool.submit { poolState in
+            guard case .active = poolState else { return self.completeLookup(id, .failure(ClusterError.stopped)) }
+            self.completeLookup(id, .success(resolve(seeds)))
         }
         return promise.futureResult
     }
@@ -71,16 +71,16 @@ final class SeedLookup: Sendable {
     /// Fails all lookups in progress; to be called on the event loop.
     func close() {
         self.eventLoop.assertInEventLoop()
-        let waiting = self.state.withLockedValue { state in
+        let pendingLookups = self.state.withLockedValue { state in
             state.isClosed = true
-            defer { state.waiting = [:] }
-            return state.waiting
+            defer { state.pendingLookups = [:] }
+            return state.pendingLookups
         }
-        for promise in waiting.values { promise.fail(ClusterError.ended) }
+        for promise in pendingLookups.values { promise.fail(ClusterError.stopped) }
     }
 
     /// Completes the promise while it holds the lock, so that this happens before ``close()`` or not at all.
-    private func end(_ id: Int, _ result: Result<SeedTable.LookupResult, any Error>) {
-        self.state.withLockedValue { $0.waiting.removeValue(forKey: id)?.completeWith(result) }
+    private func completeLookup(_ id: Int, _ result: Result<SeedTable.LookupResult, any Error>) {
+        self.state.withLockedValue { $0.pendingLookups.removeValue(forKey: id)?.completeWith(result) }
     }
 }

@@ -22,13 +22,13 @@ struct SeedTable: Sendable {
     ///
     /// Without any seed the machine would take this node for the first of its cluster. No node can have this address, and the
     /// runner sends nothing to it.
-    static let unknown = PeerAddress(bytes: [0, 0, 0, 0], port: 1)
+    static let placeholderAddress = PeerAddress(bytes: [0, 0, 0, 0], port: 1)
 
     /// The most addresses of one name that are used.
-    private static let addressesMax = 64
+    private static let maxAddresses = 64
 
     private let seeds: [ClusterSettings.Seed]
-    private var known: [[PeerAddress]?]
+    private var addressesBySeed: [[PeerAddress]?]
     /// For each seed that has never resolved, the error and the time of the first failure.
     private var failures: [Failure?]
     /// The addresses of this host's interfaces, as of the last lookup.
@@ -37,38 +37,40 @@ struct SeedTable: Sendable {
     private var localSeeds: Set<[UInt8]> = []
 
     init(_ seeds: [ClusterSettings.Seed]) {
-        self.seeds = Array(seeds.prefix(ClusterSettings.seedsMax))
-        self.known = self.seeds.map { _ in nil }
+        self.seeds = Array(seeds.prefix(ClusterSettings.maxSeeds))
+        self.addressesBySeed = self.seeds.map { _ in nil }
         self.failures = self.seeds.map { _ in nil }
     }
 
     /// Whether the addresses of some seed were never found.
-    var isIncomplete: Bool { self.known.contains { $0 == nil } }
+    var hasUnresolvedSeeds: Bool { self.addressesBySeed.contains { $0 == nil } }
 
     /// Each seed with the addresses found for it, or with the reason why there are none.
     var all: [(seed: ClusterSettings.Seed, addresses: [PeerAddress], failure: Failure?)] {
-        self.seeds.indices.map { (self.seeds[$0], self.known[$0] ?? [], self.failures[$0]) }
+        self.seeds.indices.map { (self.seeds[$0], self.addressesBySeed[$0] ?? [], self.failures[$0]) }
     }
 
     /// All seeds' addresses found, including this node's own.
-    var found: [PeerAddress] { self.known.flatMap { $0 ?? [] } }
+    var resolvedAddresses: [PeerAddress] { self.addressesBySeed.flatMap { $0 ?? [] } }
 
     /// The addresses of a seed in the order in which to try them; blocks.
     static func addresses(of seed: ClusterSettings.Seed) throws(HostLookup.Failure) -> [PeerAddress] {
-        var found: [PeerAddress] = []
+        var resolvedAddresses: [PeerAddress] = []
         for address in try HostLookup.addresses(of: seed.host, port: seed.port, kind: SOCK_DGRAM) {
             guard let ip = address.ip, let peer = PeerAddress(bytes: ip.bytes, port: ip.port, scope: ip.scope) else {
                 continue
             }
-            if !found.contains(peer), found.count < Self.addressesMax { found.append(peer) }
+            if !resolvedAddresses.contains(peer), resolvedAddresses.count < Self.maxAddresses {
+                resolvedAddresses.append(peer)
+            }
         }
-        return found
+        return resolvedAddresses
     }
 
     /// Looks up all seeds; blocks.
     static func lookUp(_ seeds: [ClusterSettings.Seed]) -> LookupResult {
         LookupResult(
-            addresses: seeds.prefix(ClusterSettings.seedsMax).map { seed in
+            addresses: seeds.prefix(ClusterSettings.maxSeeds).map { seed in
                 do throws(HostLookup.Failure) {
                     return .success(try self.addresses(of: seed))
                 } catch {
@@ -85,19 +87,19 @@ struct SeedTable: Sendable {
     mutating func receive(_ lookup: LookupResult, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
         self.hostAddresses = lookup.hostAddresses
         var missing: [(seed: ClusterSettings.Seed, reason: String)] = []
-        for (index, result) in lookup.addresses.enumerated() where index < self.known.count {
+        for (index, result) in lookup.addresses.enumerated() where index < self.addressesBySeed.count {
             switch result {
             case .success(let addresses):
-                self.known[index] = addresses
+                self.addressesBySeed[index] = addresses
                 self.failures[index] = nil
             case .failure(let failure):
                 missing.append((self.seeds[index], failure.text))
-                guard self.known[index] == nil else { continue }
+                guard self.addressesBySeed[index] == nil else { continue }
                 self.failures[index] = Failure(reason: failure.text, since: self.failures[index]?.since ?? now)
             }
         }
-        self.localSeeds.formIntersection(self.found.map(\.bytes))
-        self.localSeeds.formUnion(self.found.map(\.bytes).filter { self.hostAddresses.contains($0) })
+        self.localSeeds.formIntersection(self.resolvedAddresses.map(\.bytes))
+        self.localSeeds.formUnion(self.resolvedAddresses.map(\.bytes).filter { self.hostAddresses.contains($0) })
         return missing
     }
 
@@ -106,21 +108,21 @@ struct SeedTable: Sendable {
     /// The seed addresses to contact, excluding this node's own and those that its socket cannot reach.
     func addresses(for local: LocalGossipAddresses) -> [PeerAddress] {
         var addresses: [PeerAddress] = []
-        for address in self.found where addresses.count < ClusterSettings.seedsMax {
+        for address in self.resolvedAddresses where addresses.count < ClusterSettings.maxSeeds {
             guard !address.isUnspecified, local.canReach(address), !addresses.contains(address),
                 !local.isLocal(address, hostAddresses: self.hostAddresses)
             else { continue }
             addresses.append(address)
         }
-        if addresses.isEmpty, self.isIncomplete || self.isUnreachable(from: local) {
-            return [Self.unknown].compactMap { $0 }
+        if addresses.isEmpty, self.hasUnresolvedSeeds || self.isUnreachable(from: local) {
+            return [Self.placeholderAddress].compactMap { $0 }
         }
         return addresses
     }
 
     /// Whether the node's socket cannot send to any of the seeds, such as an IPv4 socket when all seeds have IPv6 addresses.
     func isUnreachable(from local: LocalGossipAddresses) -> Bool {
-        let found = self.found.filter { !$0.isUnspecified }
-        return !found.isEmpty && !found.contains { local.canReach($0) }
+        let resolvedAddresses = self.resolvedAddresses.filter { !$0.isUnspecified }
+        return !resolvedAddresses.isEmpty && !resolvedAddresses.contains { local.canReach($0) }
     }
 }

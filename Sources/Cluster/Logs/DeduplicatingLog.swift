@@ -8,11 +8,11 @@ struct DeduplicatingLog {
     /// An error counts as resolved after this long.
     ///
     /// Most ongoing errors recur every few seconds, and failed lookups every 30.
-    static let quietTime = Duration.seconds(60)
+    static let quietPeriod = Duration.seconds(60)
     /// An ongoing error is logged again after this time.
-    static let reminderTime = Duration.seconds(3_600)
+    static let reminderInterval = Duration.seconds(3_600)
     /// The number of packet sources that are logged separately; all others share lines.
-    static let sourcesMax = 16
+    static let maxSources = 16
 
     enum Kind: Hashable {
         /// A packet or frame from this address was dropped.
@@ -34,8 +34,8 @@ struct DeduplicatingLog {
 
     private struct Line {
         var loggedAt: Duration
-        var happenedAt: Duration
-        var suppressed = 0
+        var lastOccurredAt: Duration
+        var suppressedCount = 0
         var message: Logger.Message
         var metadata: Logger.Metadata
     }
@@ -55,16 +55,17 @@ struct DeduplicatingLog {
         _ metadata: Logger.Metadata,
         now: Duration
     ) {
-        let kind = self.bounded(kind)
-        if let line = self.lines[kind], now - line.loggedAt < Self.reminderTime, now - line.happenedAt < Self.quietTime
+        let kind = self.deduplicationKey(kind)
+        if let line = self.lines[kind], now - line.loggedAt < Self.reminderInterval,
+            now - line.lastOccurredAt < Self.quietPeriod
         {
-            self.lines[kind]?.happenedAt = now
-            self.lines[kind]?.suppressed += 1
+            self.lines[kind]?.lastOccurredAt = now
+            self.lines[kind]?.suppressedCount += 1
             return
         }
-        let suppressed = self.lines[kind]?.suppressed ?? 0
+        let suppressed = self.lines[kind]?.suppressedCount ?? 0
         self.logger.log(level: level, message, metadata: Self.add(suppressed, to: metadata))
-        self.lines[kind] = Line(loggedAt: now, happenedAt: now, message: message, metadata: metadata)
+        self.lines[kind] = Line(loggedAt: now, lastOccurredAt: now, message: message, metadata: metadata)
     }
 
     /// Logs that overrides could not be written, for this reason.
@@ -80,18 +81,18 @@ struct DeduplicatingLog {
 
     /// Logs the errors that have stopped, with their suppressed counts.
     mutating func flush(now: Duration) {
-        for (kind, line) in self.lines where now - line.happenedAt >= Self.quietTime {
+        for (kind, line) in self.lines where now - line.lastOccurredAt >= Self.quietPeriod {
             self.lines[kind] = nil
-            guard line.suppressed > 0 else { continue }
-            self.logger.notice("resolved: \(line.message)", metadata: Self.add(line.suppressed, to: line.metadata))
+            guard line.suppressedCount > 0 else { continue }
+            self.logger.notice("resolved: \(line.message)", metadata: Self.add(line.suppressedCount, to: line.metadata))
         }
     }
 
     /// The kind to count a message as: without its source, if too many sources are logged separately.
-    private func bounded(_ kind: Kind) -> Kind {
+    private func deduplicationKey(_ kind: Kind) -> Kind {
         guard case .dropped(let dropReason, let transport, _) = kind, self.lines[kind] == nil else { return kind }
         let sources = self.lines.keys.count { if case .dropped = $0 { true } else { false } }
-        return sources < Self.sourcesMax ? kind : .dropped(dropReason, transport, source: [])
+        return sources < Self.maxSources ? kind : .dropped(dropReason, transport, source: [])
     }
 
     private static func add(_ suppressed: Int, to metadata: Logger.Metadata) -> Logger.Metadata {

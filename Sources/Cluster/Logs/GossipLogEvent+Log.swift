@@ -25,7 +25,7 @@ extension GossipLogEvent {
         case .unreachable(let address):
             logger.warning(
                 "members cannot reach this node: check cluster.advertise and that the port is open for UDP",
-                metadata: ["advertise": "\(address.text)"]
+                metadata: ["advertise": "\(address.displayString)"]
             )
         case .blocked(let failure, let member, let isEverywhere):
             logger.warning(failure.explanation(isEverywhere: isEverywhere), metadata: member.metadata)

@@ -7,22 +7,22 @@ extension LinkFailure {
     /// `isEverywhere` is true if all members are affected.
     func explanation(isEverywhere: Bool) -> Logger.Message {
         switch self {
-        case .streams where isEverywhere:
+        case .tcpBlocked where isEverywhere:
             """
             this node cannot connect to any member over TCP, though UDP works, so state transfers and overrides \
             are missed: a firewall on or in front of this host blocks TCP to the cluster port
             """
-        case .streams:
+        case .tcpBlocked:
             """
             this node cannot connect to a member over TCP, though UDP works, so state transfers and overrides \
             are missed: allow TCP to the cluster port, inbound at the member and outbound here
             """
-        case .fullPackets:
+        case .largePacketsLost:
             """
             full-size packets to \(isEverywhere ? "all members" : "a member") are lost, though small ones arrive: \
             raise the path MTU to at least 1,280 bytes, or lower the MTU of the hosts' interfaces to match it
             """
-        case .otherVersion:
+        case .ipVersionMismatch:
             """
             this node cannot send to a member, which has only addresses of the other IP version: on hosts with IPv4 and IPv6 set \
             cluster.address to [::]:7946, and give each host an address that the others can use
@@ -33,9 +33,9 @@ extension LinkFailure {
     /// The log message for recovery from the failure.
     var recoveryMessage: Logger.Message {
         switch self {
-        case .streams: "this node can connect to the members over TCP again"
-        case .fullPackets: "full-size packets reach all members again"
-        case .otherVersion: "this node can send to all members again"
+        case .tcpBlocked: "this node can connect to the members over TCP again"
+        case .largePacketsLost: "full-size packets reach all members again"
+        case .ipVersionMismatch: "this node can send to all members again"
         }
     }
 }

@@ -7,7 +7,7 @@ extension KeyFile {
     package static func read(at path: String) throws(KeyFileError) -> KeyRing {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, maxSize: Self.sizeMax).bytes
+            bytes = try FileContents(path: path, maxSize: Self.maxSize).bytes
         } catch {
             throw KeyFileError(file: path, issues: [.init(line: nil, problem: Self.problem(error))])
         }

@@ -23,7 +23,7 @@ struct OverrideFile: Sendable {
     }
 
     /// The most files of other nodes that are read; there is one for each name under which a node made overrides.
-    private static let othersMax = 100
+    private static let maxAdoptedFiles = 100
     private static let suffix = ".txt"
 
     let kind: BackendOverride.Kind
@@ -43,14 +43,14 @@ struct OverrideFile: Sendable {
     /// If the file is missing and `adoptsOthers` is set, reads other nodes' files instead.
     func read(adoptsOthers: Bool) -> LoadResult {
         do throws(FileReadError) {
-            let bytes = try FileContents(path: self.path, maxSize: OverrideFileContents.sizeMax).bytes
-            guard bytes.count <= OverrideFileContents.sizeMax else {
-                return LoadResult(status: .unreadable("it is larger than \(OverrideFileContents.sizeMax >> 20) MiB"))
+            let bytes = try FileContents(path: self.path, maxSize: OverrideFileContents.maxSize).bytes
+            guard bytes.count <= OverrideFileContents.maxSize else {
+                return LoadResult(status: .unreadable("it is larger than \(OverrideFileContents.maxSize >> 20) MiB"))
             }
             return self.parse(bytes)
         } catch {
             guard error.isMissing else { return LoadResult(status: .unreadable(error.text)) }
-            return adoptsOthers ? self.readOthers() : LoadResult()
+            return adoptsOthers ? self.readOtherNodesFiles() : LoadResult()
         }
     }
 
@@ -86,12 +86,12 @@ struct OverrideFile: Sendable {
     }
 
     /// Reads other nodes' overrides in this directory without changing their files.
-    private func readOthers() -> LoadResult {
+    private func readOtherNodesFiles() -> LoadResult {
         var contents = OverrideFileContents()
         var names: [String] = []
-        for name in self.others() {
+        for name in self.otherNodesFileNames() {
             guard
-                let bytes = try? FileContents(path: "\(self.directory)/\(name)", maxSize: OverrideFileContents.sizeMax)
+                let bytes = try? FileContents(path: "\(self.directory)/\(name)", maxSize: OverrideFileContents.maxSize)
                     .bytes,
                 let other = try? OverrideFileContents(bytes, self.kind)
             else { continue }
@@ -108,9 +108,9 @@ struct OverrideFile: Sendable {
     ///
     /// A file older than the newest by more than the tombstone retention is skipped, since it could resurrect cleared
     /// overrides.
-    private func others() -> [String] {
+    private func otherNodesFileNames() -> [String] {
         var files: [(name: String, written: Int)] = []
-        for name in FileOperations.names(in: self.directory) {
+        for name in FileOperations.entryNames(in: self.directory) {
             var status = stat()
             guard name.hasPrefix(self.prefix), name.hasSuffix(Self.suffix),
                 stat("\(self.directory)/\(name)", &status) == 0, status.st_mode & S_IFMT == S_IFREG
@@ -121,6 +121,6 @@ struct OverrideFile: Sendable {
         let last = files.map(\.written).max() ?? 0
         return files.filter { last - $0.written < retention }
             .sorted { ($1.written, $0.name) < ($0.written, $1.name) }
-            .prefix(Self.othersMax).map(\.name)
+            .prefix(Self.maxAdoptedFiles).map(\.name)
     }
 }

@@ -11,7 +11,7 @@ import Gossip
 ///     end 1 9ae16a3b2f90404f
 struct OverrideFileContents: Equatable, Sendable {
     /// The maximum file size in bytes, more than any cluster needs.
-    static let sizeMax = 32 << 20
+    static let maxSize = 32 << 20
     private static let dash = "-"
 
     enum ParseError: Error, Equatable {
@@ -40,7 +40,7 @@ struct OverrideFileContents: Equatable, Sendable {
         guard Array(lines[last]) == Array("end \(last - 1) \(Self.checksum(body))".utf8) else { throw .damaged }
         guard Array(lines[0]) == Array(Self.heading(kind).utf8) else { throw .newerFormat }
         for line in lines[1..<last] {
-            if let backendOverride = Self.backendOverride(line, kind) {
+            if let backendOverride = Self.parseOverride(line, kind) {
                 self.overrides.append(backendOverride)
             } else {
                 self.unknownLines.append(Array(line))
@@ -71,12 +71,13 @@ struct OverrideFileContents: Equatable, Sendable {
 
     private static func heading(_ kind: BackendOverride.Kind) -> String { "apus \(kind.rawValue) 1" }
 
-    private static func backendOverride(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
+    private static func parseOverride(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
         let fields = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self) }
         guard fields.count == 7, let choice = kind.keywords.firstIndex(of: fields[0]),
-            let number = Self.number(fields[1], UInt32.self), let time = Self.time(fields[2]),
-            let expiry = Self.number(fields[3], UInt64.self), let origin = PercentEncoding.decode(fields[4]),
+            let number = Self.parseOptionalNumber(fields[1], UInt32.self), let time = Self.parseTime(fields[2]),
+            let expiry = Self.parseOptionalNumber(fields[3], UInt64.self),
+            let origin = PercentEncoding.decode(fields[4]),
             let pool = PercentEncoding.decode(fields[5]), let backend = PercentEncoding.decode(fields[6])
         else { return nil }
         let code = BackendOverride.WireValue(tag: UInt8(choice), number: number)
@@ -84,13 +85,13 @@ struct OverrideFileContents: Equatable, Sendable {
     }
 
     /// A number, or nil for a dash; the outer optional is nil when it is neither.
-    private static func number<Value: FixedWidthInteger>(_ text: String, _: Value.Type) -> Value?? {
+    private static func parseOptionalNumber<Value: FixedWidthInteger>(_ text: String, _: Value.Type) -> Value?? {
         if text == Self.dash { return .some(nil) }
         guard let value = Value(text) else { return nil }
         return .some(value)
     }
 
-    private static func time(_ text: String) -> HybridTime? {
+    private static func parseTime(_ text: String) -> HybridTime? {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 2, let milliseconds = UInt64(parts[0]), let counter = UInt32(parts[1]) else { return nil }
         return HybridTime(milliseconds: milliseconds, counter: counter)

@@ -32,7 +32,7 @@ final class OverridePersister: @unchecked Sendable {
     private struct Entry {
         let file: OverrideFile
         /// The overrides in the file, as far as is known.
-        var saved: [BackendOverride] = []
+        var savedOverrides: [BackendOverride] = []
         /// Lines of the file that only a later release understands.
         var unknownLines: [[UInt8]] = []
         /// Whether the file could not be read, and is not to be replaced.
@@ -52,7 +52,7 @@ final class OverridePersister: @unchecked Sendable {
 
     let eventLoop: any EventLoop
     /// The number of completed write attempts.
-    private(set) var writes = 0
+    private(set) var completedWriteCount = 0
     /// Empty if persistence is disabled.
     private var entries: [Entry]
     private let lock: StateDirectoryLock?
@@ -60,8 +60,8 @@ final class OverridePersister: @unchecked Sendable {
     /// The delay before retrying a failed write.
     private let retryDelay: TimeAmount
     private let timeout: TimeAmount
-    private var next: [BackendOverride]?
-    private var isRetryDue = false
+    private var pendingOverrides: [BackendOverride]?
+    private var isRetryScheduled = false
     private var isWriting = false
     /// The number of calls to ``save(_:failed:)`` so far.
     private var generation = 0
@@ -118,7 +118,7 @@ final class OverridePersister: @unchecked Sendable {
     func restore(_ found: [OverrideFile.LoadResult], log: Logger) -> [BackendOverride] {
         for (index, found) in found.enumerated() {
             self.entries[index].unknownLines = found.contents.unknownLines
-            if case .read = found.status { self.entries[index].saved = found.contents.overrides }
+            if case .read = found.status { self.entries[index].savedOverrides = found.contents.overrides }
             if case .unreadable = found.status { self.entries[index].isWriteProtected = true }
             found.report(to: log, path: self.entries[index].file.path)
         }
@@ -131,7 +131,7 @@ final class OverridePersister: @unchecked Sendable {
     func save(_ overrides: [BackendOverride], failed: @escaping (String) -> Void) {
         guard !self.entries.isEmpty else { return }
         self.generation += 1
-        self.next = overrides
+        self.pendingOverrides = overrides
         self.write(failed)
     }
 
@@ -161,14 +161,14 @@ final class OverridePersister: @unchecked Sendable {
 
     /// Writes the files whose overrides have changed.
     private func write(_ failed: @escaping (String) -> Void) {
-        guard !self.isWriting, let overrides = self.next else { return }
-        self.next = nil
+        guard !self.isWriting, let overrides = self.pendingOverrides else { return }
+        self.pendingOverrides = nil
         self.isWriting = true
         let number = self.generation
         let failed = NIOLoopBound(failed, eventLoop: self.eventLoop)
         let drafts = self.entries.map { entry in
             let local = overrides.filter { $0.kind == entry.file.kind }
-            return local == entry.saved ? nil : OverrideFileContents(local, unknownLines: entry.unknownLines)
+            return local == entry.savedOverrides ? nil : OverrideFileContents(local, unknownLines: entry.unknownLines)
         }
         persistenceThreads.runIfActive(eventLoop: self.eventLoop) { [entries = self.entries] in
             zip(entries, drafts).map { entry, draft in
@@ -176,13 +176,15 @@ final class OverridePersister: @unchecked Sendable {
             }
         }.whenComplete { result in
             self.isWriting = false
-            self.writes += 1
+            self.completedWriteCount += 1
             for (index, draft) in drafts.enumerated() {
                 switch result {
                 case .success(let reasons): self.entries[index].writeError = reasons[index]
                 case .failure(let error): self.entries[index].writeError = "\(self.entries[index].file.path): \(error)"
                 }
-                if let draft, self.entries[index].writeError == nil { self.entries[index].saved = draft.overrides }
+                if let draft, self.entries[index].writeError == nil {
+                    self.entries[index].savedOverrides = draft.overrides
+                }
             }
             let reasons = self.entries.compactMap(\.writeError)
             if reasons.isEmpty {
@@ -190,12 +192,12 @@ final class OverridePersister: @unchecked Sendable {
             } else {
                 self.retryFailedWrite(overrides, reasons, failed.value)
             }
-            self.endWaiting(written: number)
+            self.completeWaiters(written: number)
         }
     }
 
     /// Completes the waiters whose overrides are on disk, or all waiters if no write is in progress.
-    private func endWaiting(written: Int) {
+    private func completeWaiters(written: Int) {
         for (number, waiter) in self.waiters {
             let writeError = self.entries.first { $0.file.kind == waiter.kind }?.writeError
             guard !self.isWriting || writeError == nil && waiter.generation <= written else { continue }
@@ -212,12 +214,12 @@ final class OverridePersister: @unchecked Sendable {
         _ failed: @escaping (String) -> Void
     ) {
         for reason in reasons { failed(reason) }
-        guard self.next == nil else { return self.write(failed) }
-        self.next = overrides
-        guard !self.isRetryDue else { return }
-        self.isRetryDue = true
+        guard self.pendingOverrides == nil else { return self.write(failed) }
+        self.pendingOverrides = overrides
+        guard !self.isRetryScheduled else { return }
+        self.isRetryScheduled = true
         self.eventLoop.assumeIsolated().scheduleTask(in: self.retryDelay) {
-            self.isRetryDue = false
+            self.isRetryScheduled = false
             self.write(failed)
         }
     }

@@ -14,9 +14,9 @@ package struct ClusterReport: Sendable {
         /// The time since the member's last message.
         ///
         /// Nil if there was none, and zero for this node.
-        package var lastHeardAge: Duration?
+        package var timeSinceLastSeen: Duration?
         /// The time since the member died or left, or nil while it is live.
-        package var goneAge: Duration?
+        package var timeSinceGone: Duration?
         /// The member's in-flight exchanges, from its last load report.
         package var inFlight: Int
         /// The member's open client connections from shared sockets, from its last load report.
@@ -32,9 +32,9 @@ package struct ClusterReport: Sendable {
     /// A problem with a seed that has not joined, or with a member whose traffic is partly blocked.
     package struct Problem: Sendable, Equatable {
         /// The kind for a seed whose name does not resolve.
-        static let unknownName = "unknown_name"
+        static let unresolvedNameKind = "unknown_name"
         /// All kinds of seed problem.
-        package static let seedKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unknownName]
+        package static let seedKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unresolvedNameKind]
         /// All kinds of member connectivity problem.
         package static let memberKinds = MemberLinkProblem.allCases.map(\.rawValue)
 
@@ -69,5 +69,5 @@ package struct ClusterReport: Sendable {
     /// Received and sent traffic since the start; always the same entries, in the same order.
     package var traffic: [TrafficCount]
     /// The number of senders for which replay protection state is kept.
-    package var rememberedSenders: Int
+    package var trackedSenderCount: Int
 }

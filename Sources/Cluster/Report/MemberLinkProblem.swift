@@ -6,7 +6,7 @@ enum MemberLinkProblem: String, CaseIterable {
     case udpBlocked = "udp_blocked"
     case tcpBlocked = "tcp_blocked"
     case smallMTU = "small_mtu"
-    case otherVersion = "other_ip_version"
+    case ipVersionMismatch = "other_ip_version"
 
     /// The member's most severe connectivity problem, or nil if there is none.
     init?(of member: ClusterView.Member) {
@@ -15,10 +15,10 @@ enum MemberLinkProblem: String, CaseIterable {
         } else if member.isTCPOnly {
             self = .udpBlocked
         } else {
-            switch member.blocked.first {
-            case .streams: self = .tcpBlocked
-            case .fullPackets: self = .smallMTU
-            case .otherVersion: self = .otherVersion
+            switch member.linkFailures.first {
+            case .tcpBlocked: self = .tcpBlocked
+            case .largePacketsLost: self = .smallMTU
+            case .ipVersionMismatch: self = .ipVersionMismatch
             case nil: return nil
             }
         }
@@ -28,25 +28,28 @@ enum MemberLinkProblem: String, CaseIterable {
     func message(of address: PeerAddress) -> String {
         switch self {
         case .partitioned:
-            "is reachable from other members but not from here: open \(address.text) for UDP and TCP, both ways"
-        case .udpBlocked: "cannot be reached over UDP, though TCP works: open \(address.text) for UDP"
-        case .tcpBlocked: "cannot be reached over TCP, though UDP works: open \(address.text) for TCP"
-        case .smallMTU: "does not receive full-size packets: raise the path MTU to \(address.text) to 1,280 bytes"
-        case .otherVersion: "has only addresses of the other IP version: set cluster.address to [::]:\(address.port)"
+            "is reachable from other members but not from here: open \(address.displayString) for UDP and TCP, both ways"
+        case .udpBlocked: "cannot be reached over UDP, though TCP works: open \(address.displayString) for UDP"
+        case .tcpBlocked: "cannot be reached over TCP, though UDP works: open \(address.displayString) for TCP"
+        case .smallMTU:
+            "does not receive full-size packets: raise the path MTU to \(address.displayString) to 1,280 bytes"
+        case .ipVersionMismatch:
+            "has only addresses of the other IP version: set cluster.address to [::]:\(address.port)"
         }
     }
 
     /// The connectivity problems of all live members in a view.
     static func problems(in view: ClusterView) -> [ClusterReport.Problem] {
         let local = view.members.first { $0.identity == view.local }
-        let others = view.live.filter { $0.identity != view.local }
+        let others = view.liveMembers.filter { $0.identity != view.local }
         // If UDP fails for every member, this host's firewall is dropping their replies.
         let isLocalPort = others.count > 1 && others.allSatisfy(\.isTCPOnly)
         return others.compactMap { member in
             guard let problem = Self(of: member) else { return nil }
             var text = problem.message(of: member.address)
             if isLocalPort, let local {
-                text = "cannot be reached over UDP, nor can any member: open \(local.address.text) for UDP on this host"
+                text =
+                    "cannot be reached over UDP, nor can any member: open \(local.address.displayString) for UDP on this host"
             }
             return .init(name: member.identity.name, kind: problem.rawValue, message: text)
         }

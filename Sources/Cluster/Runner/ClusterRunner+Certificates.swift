@@ -5,7 +5,7 @@ import NIOCore
 /// A request for another member's certificates.
 struct PendingCertificateRequest {
     /// The key pair that the response is encrypted for.
-    let seal: EphemeralSeal.Offer
+    let ephemeralKey: EphemeralSeal.Offer
     /// Completed with the response; nil without one.
     let promise: EventLoopPromise<[UInt8]?>
 }
@@ -19,40 +19,40 @@ extension ClusterRunner {
     private static let certificateTimeout = TimeAmount.seconds(8)
 
     /// Whether private keys may be sent: not in an insecure cluster, where anybody can ask for them.
-    private var isPrivate: Bool { self.sealer.keyID != nil }
+    private var isClusterEncrypted: Bool { self.sealer.keyID != nil }
 
     /// Announces the hash of this node's certificates.
     func announceCertificates(_ digest: UInt64) {
-        guard self.isPrivate else { return }
+        guard self.isClusterEncrypted else { return }
         self.certificateDigest = digest
-        self.feed(.certificates(digest: digest))
+        self.dispatch(.certificates(digest: digest))
     }
 
     /// Requests a member's certificates.
     ///
     /// Yields nil without a response, or if another request to it is in progress.
     func requestCertificates(of name: String, _ request: [UInt8]) -> EventLoopFuture<[UInt8]?> {
-        guard self.isPrivate, self.lifecycle == .running, self.certificateRequests[name] == nil,
+        guard self.isClusterEncrypted, self.lifecycle == .running, self.certificateRequests[name] == nil,
             let seal = EphemeralSeal.Offer(secret: Self.randomBytes())
         else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: [UInt8]?.self)
-        self.certificateRequests[name] = PendingCertificateRequest(seal: seal, promise: promise)
+        self.certificateRequests[name] = PendingCertificateRequest(ephemeralKey: seal, promise: promise)
         let timer = self.eventLoop.scheduleTask(in: Self.certificateTimeout) {
             self.completeCertificateRequest(nil, of: name)
         }
         promise.futureResult.whenComplete { _ in timer.cancel() }
-        self.feed(.requestCertificates(of: name, question: seal.publicKey + request))
+        self.dispatch(.requestCertificates(of: name, question: seal.publicKey + request))
         return promise.futureResult
     }
 
     func completeCertificateRequest(_ response: [UInt8]?, of name: String) {
         guard let offer = self.certificateRequests.removeValue(forKey: name) else { return }
-        offer.promise.succeed(response.flatMap { offer.seal.open($0) })
+        offer.promise.succeed(response.flatMap { offer.ephemeralKey.open($0) })
     }
 
     /// Responds to another member's request for certificates.
     func respondToCertificateRequest(_ request: [UInt8], of name: String) -> [UInt8]? {
-        guard self.isPrivate, request.count >= EphemeralSeal.keySize,
+        guard self.isClusterEncrypted, request.count >= EphemeralSeal.keySize,
             let response = self.hooks.certificates(Array(request.dropFirst(EphemeralSeal.keySize)), name)
         else { return nil }
         let publicKey = Array(request.prefix(EphemeralSeal.keySize))

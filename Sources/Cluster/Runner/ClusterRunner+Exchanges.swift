@@ -5,33 +5,36 @@ import NIOCore
 /// Exchanges over TCP: requests to other members, and responses to theirs.
 extension ClusterRunner {
     /// Sends a request to another member, and reports the result to the gossip machine.
-    func exchange(_ id: UInt64, with address: PeerAddress, _ payload: [UInt8]) {
+    func startExchange(_ id: UInt64, with address: PeerAddress, _ payload: [UInt8]) {
         let end = GossipEvent.exchangeEnded(id: id, response: nil, sender: nil)
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedTable``).
-        guard !address.isUnspecified, self.lifecycle != .closed, let (request, mark) = self.sealer.request(payload)
+        guard !address.isUnspecified, self.lifecycle != .closed,
+            let (request, messageID) = self.sealer.sealRequest(payload)
         else {
-            return self.feed(end)
+            return self.dispatch(end)
         }
-        let isBegun = self.client.begin(
+        let didStart = self.client.startExchange(
             to: address.socketAddress,
             request: request,
-            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: mark) },
-            completion: { [weak self] in self?.ended(id, mark, address, $0, requestSize: request.count) }
+            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: messageID) },
+            completion: { [weak self] in
+                self?.handleExchangeOutcome(id, messageID, address, $0, requestSize: request.count)
+            }
         )
-        if !isBegun {
+        if !didStart {
             self.traffic.count(.out, .tcp, .failed, bytes: request.count)
-            self.feed(end)
+            self.dispatch(end)
         }
     }
 
-    private func ended(
+    private func handleExchangeOutcome(
         _ id: UInt64,
-        _ mark: SealedMessageID,
+        _ messageID: SealedMessageID,
         _ address: PeerAddress,
         _ end: OutboundExchange.Outcome,
         requestSize: Int
     ) {
-        let reply = self.response(of: end, to: mark, from: address, requestSize: requestSize)
+        let reply = self.response(of: end, to: messageID, from: address, requestSize: requestSize)
         switch end {
         // The drop reason has already been recorded.
         case .responded, .dropped: if reply != nil { self.recordContact(nil, at: address) }
@@ -39,7 +42,7 @@ extension ClusterRunner {
         case .timeout(isConnected: true): self.recordContact(.timedOut, at: address)
         case .failed, .timeout: self.recordContact(.unreachable, at: address)
         }
-        self.feed(.exchangeEnded(id: id, response: reply?.payload, sender: reply?.sender))
+        self.dispatch(.exchangeEnded(id: id, response: reply?.payload, sender: reply?.sender))
     }
 
     /// Decrypts an exchange's response and counts the traffic.
@@ -47,7 +50,7 @@ extension ClusterRunner {
     /// Returns nil if there is no valid response.
     func response(
         of end: OutboundExchange.Outcome,
-        to mark: SealedMessageID,
+        to messageID: SealedMessageID,
         from address: PeerAddress,
         requestSize: Int
     ) -> (payload: [UInt8], sender: MemberIdentity)? {
@@ -55,12 +58,12 @@ extension ClusterRunner {
         switch end {
         case .responded(let frame):
             self.traffic.count(.out, .tcp, .sent, bytes: requestSize)
-            let opening = self.opener.response(frame, to: mark)
-            if case .opened(let payload, _, let mark) = opening {
+            let opening = self.opener.openResponse(frame, to: messageID)
+            if case .opened(let payload, _, let messageID) = opening {
                 self.traffic.count(.in, .tcp, .accepted, bytes: frame.count)
-                self.recordMessage(mark.sender)
-                if mark.sender != self.local { self.missingResponses = [:] }
-                reply = (payload, mark.sender)
+                self.recordMessage(messageID.sender)
+                if messageID.sender != self.localIdentity { self.missingResponseCounts = [:] }
+                reply = (payload, messageID.sender)
             } else if let reason = opening.dropReason {
                 self.drop(reason, .tcp, source: address, bytes: frame.count)
             }
@@ -83,8 +86,9 @@ extension ClusterRunner {
     /// Logged once until a member responds, and not for the first request, since the other node may still be starting.
     private func recordMissingResponse(by address: PeerAddress) {
         guard !self.isJoined || self.isAlone else { return }
-        self.missingResponses[address, default: 0] += 1
-        guard self.missingResponses[address] == 2, self.missingResponses.values.count(where: { $0 >= 2 }) == 1 else {
+        self.missingResponseCounts[address, default: 0] += 1
+        guard self.missingResponseCounts[address] == 2, self.missingResponseCounts.values.count(where: { $0 >= 2 }) == 1
+        else {
             return
         }
         self.logger.warning(
@@ -93,7 +97,7 @@ extension ClusterRunner {
             cluster name (cluster.name)
             """,
             metadata: [
-                "address": "\(address.text)", "key_id": "\(self.sealer.keyID?.description ?? "none")",
+                "address": "\(address.displayString)", "key_id": "\(self.sealer.keyID?.description ?? "none")",
                 "cluster": "\(self.settings.clusterName)",
             ]
         )
@@ -110,17 +114,17 @@ extension ClusterRunner {
             callbacks: GossipTCPServer.Callbacks(
                 precheck: { [weak self] in self?.opener.precheck($0, as: .request, respondingTo: nil) },
                 respond: { [weak self] in self?.response($0, from: $1.flatMap { PeerAddress($0) }) },
-                dropped: { [weak self] reason, source, bytes in
+                onRequestDropped: { [weak self] reason, source, bytes in
                     self?.drop(reason, .tcp, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
                 },
-                ended: { [weak self] outcome, source, bytes in
+                onConnectionFailed: { [weak self] outcome, source, bytes in
                     self?.connectionEnded(outcome, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
                 },
-                responded: { [weak self] isWritten, bytes in
+                onResponseWritten: { [weak self] isWritten, bytes in
                     self?.traffic.count(.out, .tcp, isWritten ? .sent : .failed, bytes: bytes)
                 }
             ),
-            frameMax: PacketSealer.frameMax(transferMax: self.settings.gossip.transferMax),
+            maxFrame: PacketSealer.maxFrame(maxTransfer: self.settings.gossip.maxTransfer),
             timeout: self.serverTimeout,
             eventLoop: self.eventLoop
         )
@@ -128,25 +132,25 @@ extension ClusterRunner {
 
     private func response(_ frame: [UInt8], from source: PeerAddress?) -> [UInt8]? {
         guard self.lifecycle == .running || self.lifecycle == .left else { return nil }
-        let opening = self.opener.request(frame)
-        guard case .opened(let payload, _, let mark) = opening else {
+        let opening = self.opener.openRequest(frame)
+        guard case .opened(let payload, _, let messageID) = opening else {
             if let reason = opening.dropReason { self.drop(reason, .tcp, source: source, bytes: frame.count) }
             return nil
         }
         self.traffic.count(.in, .tcp, .accepted, bytes: frame.count)
-        self.recordMessage(mark.sender)
-        if let question = PeerQuery.request(in: payload) { return self.respond(question, of: mark) }
+        self.recordMessage(messageID.sender)
+        if let question = PeerQuery.request(in: payload) { return self.respondToPeerQuery(question, of: messageID) }
         guard
             let (reply, effects) = self.machine?.respond(
-                now: self.moment,
+                now: self.gossipTime,
                 request: payload,
-                sender: mark.sender,
-                list: self.hooks.localLookupResult,
-                certificates: { self.respondToCertificateRequest($0, of: mark.sender.name) }
+                sender: messageID.sender,
+                lookUp: self.hooks.localLookupResult,
+                certificates: { self.respondToCertificateRequest($0, of: messageID.sender.name) }
             )
         else { return nil }
         // Sealed before the effects are carried out, since one of them may give this node a new epoch.
-        let sealed = reply.flatMap { self.sealer.response($0, to: mark) }
+        let sealed = reply.flatMap { self.sealer.sealResponse($0, to: messageID) }
         self.perform(effects)
         return sealed
     }
@@ -159,7 +163,7 @@ extension ClusterRunner {
             .connection(outcome),
             .warning,
             "cluster connection closed without a complete request",
-            ["outcome": "\(outcome.name)", "source": "\(source?.text ?? "unknown")"],
+            ["outcome": "\(outcome.name)", "source": "\(source?.displayString ?? "unknown")"],
             now: self.now
         )
     }

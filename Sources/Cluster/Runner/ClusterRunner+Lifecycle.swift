@@ -17,11 +17,11 @@ extension ClusterRunner {
     /// Opens both sockets on one address and port.
     ///
     /// - Returns: The address, with the port that the kernel chose.
-    func open(at wanted: SocketAddress) -> EventLoopFuture<SocketAddress> {
-        self.open(at: wanted, attemptsLeft: wanted.port == 0 ? Self.portAttempts : 1)
+    func openSockets(at wanted: SocketAddress) -> EventLoopFuture<SocketAddress> {
+        self.openSockets(at: wanted, attemptsLeft: wanted.port == 0 ? Self.portAttempts : 1)
     }
 
-    private func open(at wanted: SocketAddress, attemptsLeft: Int) -> EventLoopFuture<SocketAddress> {
+    private func openSockets(at wanted: SocketAddress, attemptsLeft: Int) -> EventLoopFuture<SocketAddress> {
         let socket: GossipSocket
         do {
             socket = try GossipSocket(binding: wanted)
@@ -31,17 +31,17 @@ extension ClusterRunner {
         let address = socket.localAddress
         self.socket = socket
         return self.server.listen(on: address).flatMap {
-            socket.read(on: self.eventLoop) { DatagramHandler(runner: self) }
+            socket.startReading(on: self.eventLoop) { DatagramHandler(runner: self) }
         }.map { address }.flatMapError { error in
             socket.close()
             self.server.close()
             guard attemptsLeft > 1 else { return self.eventLoop.makeFailedFuture(ClusterError(binding: wanted, error)) }
-            return self.open(at: wanted, attemptsLeft: attemptsLeft - 1)
+            return self.openSockets(at: wanted, attemptsLeft: attemptsLeft - 1)
         }
     }
 
     /// Reopens the UDP socket after an error closed it.
-    func socketClosed() {
+    func reopenSocket() {
         guard self.lifecycle == .running || self.lifecycle == .left, let address = self.socket?.localAddress else {
             return
         }
@@ -49,9 +49,11 @@ extension ClusterRunner {
         self.log.write(.socket, .error, "cluster UDP socket failed; reopening it", [:], now: self.now)
         self.eventLoop.scheduleTask(in: Self.reopenDelay) {
             guard self.lifecycle == .running || self.lifecycle == .left else { return }
-            guard let socket = try? GossipSocket(binding: address) else { return self.socketClosed() }
+            guard let socket = try? GossipSocket(binding: address) else { return self.reopenSocket() }
             self.socket = socket
-            socket.read(on: self.eventLoop) { DatagramHandler(runner: self) }.whenFailure { _ in self.socketClosed() }
+            socket.startReading(on: self.eventLoop) { DatagramHandler(runner: self) }.whenFailure { _ in
+                self.reopenSocket()
+            }
         }
     }
 
@@ -69,7 +71,7 @@ extension ClusterRunner {
         self.logger.notice(
             "gossiping",
             metadata: [
-                "address": "\(bound.text)", "advertise": "\(addresses.text)",
+                "address": "\(bound.displayString)", "advertise": "\(addresses.displayString)",
                 "key_id": "\(self.sealer.keyID?.description ?? "none")",
             ]
         )
@@ -92,7 +94,7 @@ extension ClusterRunner {
         LocalGossipAddresses(
             bound: bound,
             advertise: self.settings.advertise,
-            seeds: self.seeds.found,
+            seeds: self.seeds.resolvedAddresses,
             isOnThisHost: { self.seeds.isOnThisHost($0) }
         )
     }
@@ -105,37 +107,37 @@ extension ClusterRunner {
         guard self.lifecycle == .running, let before = self.addresses, before.reason < .configured,
             let chosen = self.chooseAddresses(bound: before.bound)
         else { return }
-        let addresses = chosen.keeping(before, hostAddresses: self.seeds.hostAddresses)
+        let addresses = chosen.preferringPrevious(before, hostAddresses: self.seeds.hostAddresses)
         self.addresses = addresses
-        guard addresses.all != before.all else { return }
-        self.logger.notice("advertised address changed", metadata: ["advertise": "\(addresses.text)"])
-        self.feed(.addresses(addresses.all))
+        guard addresses.allAdvertised != before.allAdvertised else { return }
+        self.logger.notice("advertised address changed", metadata: ["advertise": "\(addresses.displayString)"])
+        self.dispatch(.addresses(addresses.allAdvertised))
     }
 
     private func startMachine() {
-        guard let address = self.addresses?.advertised ?? SeedTable.unknown else { return }
+        guard let address = self.addresses?.advertised ?? SeedTable.placeholderAddress else { return }
         var settings = self.settings.gossip
         if let addresses = self.addresses {
-            settings.versions = addresses.versions
+            settings.ipVersions = addresses.ipVersions
         } else {
-            (settings.nameMax, settings.discoveryTimeout) = (.max, .zero)
+            (settings.maxName, settings.discoveryTimeout) = (.max, .zero)
         }
         self.machine = GossipMachine(
-            local: self.local,
+            localIdentity: self.localIdentity,
             address: address,
             metadata: self.metadata,
             settings: settings,
             seed: UInt64.random(in: .min ... .max)
         )
-        if let addresses = self.addresses { self.feed(.addresses(addresses.all)) }
-        self.feed(.restored(self.savedOverrides))
-        if let digest = self.certificateDigest { self.feed(.certificates(digest: digest)) }
+        if let addresses = self.addresses { self.dispatch(.addresses(addresses.allAdvertised)) }
+        self.dispatch(.restoreOverrides(self.savedOverrides))
+        if let digest = self.certificateDigest { self.dispatch(.certificates(digest: digest)) }
         // When the machine is restarted, the members that the former one knew are asked as well: there may be no seeds.
-        let former = (self.view?.live ?? []).filter { $0.identity.name != self.local.name }
+        let former = (self.view?.liveMembers ?? []).filter { $0.identity.name != self.localIdentity.name }
             .flatMap { [$0.address] + $0.otherAddresses }
         let seeds = self.addresses.map { self.seeds.addresses(for: $0) + former.filter($0.canReach) } ?? []
         self.hasFormerMembers = !former.isEmpty
-        self.feed(.start(seeds: seeds))
+        self.dispatch(.start(seeds: seeds))
         self.areHealthReportsStale = true
     }
 
@@ -147,7 +149,7 @@ extension ClusterRunner {
             self.eventLoop.scheduleTask(in: pause) { self.restartWithNewEpoch(after: holder) }
             return
         }
-        guard holder.epoch < Self.epochMax else {
+        guard holder.epoch < Self.maxEpoch else {
             self.log.write(
                 .epochChange,
                 .error,
@@ -166,25 +168,25 @@ extension ClusterRunner {
             ["epoch": "\(epoch)", "remembered": "\(holder.epoch)"],
             now: self.now
         )
-        self.restartMachine(as: MemberIdentity(name: self.local.name, epoch: epoch))
+        self.restartMachine(as: MemberIdentity(name: self.localIdentity.name, epoch: epoch))
     }
 
     /// Replaces the gossip machine by one with a new identity, which makes this a new node to the others.
     func restartMachine(as local: MemberIdentity) {
-        self.local = local
+        self.localIdentity = local
         self.client.cancelAll()
         self.queryClient.failAll()
         self.dropPendingEvents()
-        for member in self.view?.live ?? [] where member.identity.name != self.local.name {
-            self.forget(member.identity)
+        for member in self.view?.liveMembers ?? [] where member.identity.name != self.localIdentity.name {
+            self.handleMemberGone(member.identity)
         }
-        self.sealer.begin(as: self.local)
-        self.opener.begin(as: self.local)
+        self.sealer.restart(as: self.localIdentity)
+        self.opener.restart(as: self.localIdentity)
         self.startMachine()
     }
 
     /// The latest epoch that members accept.
-    private static let epochMax: UInt64 = 1 << 47 - 1
+    private static let maxEpoch: UInt64 = 1 << 47 - 1
 
     // MARK: Keys
 
@@ -193,8 +195,8 @@ extension ClusterRunner {
         let before = self.sealer.keyID
         self.sealer.replaceKeys(ring)
         self.opener.replaceKeys(ring)
-        let metadata: Logger.Metadata = ["key_id": "\(ring.sealing.id)", "keys": "\(ring.keys.count)"]
-        if before != ring.sealing.id {
+        let metadata: Logger.Metadata = ["key_id": "\(ring.sealingKey.id)", "keys": "\(ring.keys.count)"]
+        if before != ring.sealingKey.id {
             self.logger.notice("active cluster key changed", metadata: metadata)
         } else {
             self.logger.info("cluster keys reloaded", metadata: metadata)
@@ -208,8 +210,8 @@ extension ClusterRunner {
     /// - Returns: Whether there were other live members.
     func leave() -> Bool {
         guard self.lifecycle == .running else { return false }
-        let others = self.view?.live.contains { $0.identity.name != self.local.name } ?? false
-        self.feed(.leave)
+        let others = self.view?.liveMembers.contains { $0.identity.name != self.localIdentity.name } ?? false
+        self.dispatch(.leave)
         self.lifecycle = .left
         self.stopTicking()
         self.logger.notice("left the cluster")
@@ -226,7 +228,7 @@ extension ClusterRunner {
         self.queryClient.failAll()
         self.server.close()
         self.socket?.close()
-        for question in self.nameWaiters.keys { self.completeLookup(nil, for: question) }
+        for question in self.peerLookupWaiters.keys { self.completeLookup(nil, for: question) }
         for name in self.certificateRequests.keys { self.completeCertificateRequest(nil, of: name) }
     }
 }
@@ -234,6 +236,6 @@ extension ClusterRunner {
 extension ClusterError {
     fileprivate init(binding address: SocketAddress, _ error: any Error) {
         let reason = (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"
-        self = .cannotBind(address: address.text, reason: reason)
+        self = .cannotBind(address: address.displayString, reason: reason)
     }
 }

@@ -10,36 +10,36 @@ extension ClusterRunner {
 
     /// Reacts to another live node with this node's name and a later epoch, or the same one.
     func resolveNameConflict(with holder: MemberIdentity, at address: PeerAddress) {
-        guard self.lifecycle == .running, holder.epoch >= self.local.epoch else { return }
-        let addressField: Logger.MetadataValue = "\(address.text)"
-        if holder == self.local {
+        guard self.lifecycle == .running, holder.epoch >= self.localIdentity.epoch else { return }
+        let addressField: Logger.MetadataValue = "\(address.displayString)"
+        if holder == self.localIdentity {
             // With equal epochs the packets of both nodes look alike. The one that notices takes a later epoch, and so counts as
             // the newcomer.
             let epoch = MemberIdentity.epoch(beginningAt: holder.epoch + UInt64.random(in: Self.epochJitter))
-            self.restartMachine(as: MemberIdentity(name: self.local.name, epoch: epoch))
-        } else if holder.hasReclaimedName(from: self.local) {
-            let name = self.freeName()
+            self.restartMachine(as: MemberIdentity(name: self.localIdentity.name, epoch: epoch))
+        } else if holder.hasReclaimedName(from: self.localIdentity) {
+            let name = self.unusedNodeName()
             self.logger.error(
                 "node name already in use: joining under a different name; give this node a unique name",
-                metadata: ["name": "\(self.local.name)", "taken": "\(name)", "address": addressField]
+                metadata: ["name": "\(self.localIdentity.name)", "taken": "\(name)", "address": addressField]
             )
-            self.restartMachine(as: MemberIdentity(name: name, epoch: self.local.epoch))
+            self.restartMachine(as: MemberIdentity(name: name, epoch: self.localIdentity.epoch))
             self.hooks.onRenamed(name)
         } else {
             self.logger.error(
                 "another node started with this node's name: keeping the name; rename the other node",
-                metadata: ["name": "\(self.local.name)", "address": addressField]
+                metadata: ["name": "\(self.localIdentity.name)", "address": addressField]
             )
             self.restartMachine(as: holder.reclaimingIdentity(random: UInt64.random(in: .min ... .max)))
         }
     }
 
     /// The configured name with the first number that no member has: `lb-1~2`.
-    private func freeName() -> String {
+    private func unusedNodeName() -> String {
         let names = Set((self.view?.members ?? []).map(\.identity.name))
         let name = self.settings.nodeName
         var number = 2
-        while names.contains("\(name)~\(number)") || "\(name)~\(number)" == self.local.name { number += 1 }
+        while names.contains("\(name)~\(number)") || "\(name)~\(number)" == self.localIdentity.name { number += 1 }
         return "\(name)~\(number)"
     }
 }

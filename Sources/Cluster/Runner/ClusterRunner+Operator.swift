@@ -5,9 +5,9 @@ import NIOCore
 /// The result of a request to forget a member.
 package enum ForgetMemberResult: Sendable, Equatable {
     /// The removal was broadcast to all members.
-    case done
+    case removed
     /// No member has that name.
-    case unknown
+    case unknownMember
     /// The member counts as live, so it cannot be forgotten.
     case live(MemberState)
     /// The name is this node's own.
@@ -24,14 +24,14 @@ extension ClusterRunner {
     /// Removes a dead or departed member from the whole cluster.
     func forgetMember(_ name: String) -> ForgetMemberResult {
         guard self.lifecycle == .running, let members = self.view?.members,
-            members.contains(where: { $0.identity == self.local })
+            members.contains(where: { $0.identity == self.localIdentity })
         else { return .unavailable }
-        guard name != self.local.name else { return .localNode }
-        guard let member = members.first(where: { $0.identity.name == name }) else { return .unknown }
+        guard name != self.localIdentity.name else { return .localNode }
+        guard let member = members.first(where: { $0.identity.name == name }) else { return .unknownMember }
         guard !member.isLive else { return .live(member.state) }
         self.logger.notice("member removed by operator", metadata: ["member": "\(name)"])
-        self.feed(.forget(name))
-        return .done
+        self.dispatch(.forgetMember(name))
+        return .removed
     }
 
     /// Checks connectivity between all members.
@@ -40,20 +40,20 @@ extension ClusterRunner {
     func surveyConnectivity() -> EventLoopFuture<ConnectivitySurveyResult?> {
         guard self.lifecycle == .running else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: ConnectivitySurveyResult?.self)
-        let isFirst = self.surveys.isEmpty
-        self.surveys.append(promise)
+        let isFirst = self.surveyWaiters.isEmpty
+        self.surveyWaiters.append(promise)
         if isFirst {
             let timer = self.eventLoop.scheduleTask(in: Self.surveyTimeout) { self.completeSurvey(nil) }
             promise.futureResult.whenComplete { _ in timer.cancel() }
         }
-        self.feed(.surveyConnectivity)
+        self.dispatch(.surveyConnectivity)
         return promise.futureResult
     }
 
     /// Passes the results to all callers that asked for them.
     func completeSurvey(_ result: ConnectivitySurveyResult?) {
-        let waiting = self.surveys
-        self.surveys = []
+        let waiting = self.surveyWaiters
+        self.surveyWaiters = []
         for promise in waiting { promise.succeed(result) }
     }
 }

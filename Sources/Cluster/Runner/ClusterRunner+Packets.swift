@@ -13,14 +13,14 @@ extension ClusterRunner {
         guard self.lifecycle != .idle, self.lifecycle != .closed, let source = PeerAddress(datagram.remoteAddress)
         else { return }
         // A packet that is too long was truncated by the read, so it is not worth copying.
-        guard count <= PacketSealer.packetMax else {
+        guard count <= PacketSealer.maxPacket else {
             return self.drop(.oversized, .udp, source: source, bytes: count)
         }
-        switch self.opener.packet(Array(datagram.data.readableBytesView), now: self.now) {
+        switch self.opener.openPacket(Array(datagram.data.readableBytesView), now: self.now) {
         case .opened(let payload, _, let mark):
             self.traffic.count(.in, .udp, .accepted, bytes: count)
             self.recordMessage(mark.sender)
-            self.feed(.packet(payload: payload, sender: mark.sender, source: source))
+            self.dispatch(.packet(payload: payload, sender: mark.sender, source: source))
         case .superseded(let sender, let newest):
             self.drop(.superseded, .udp, source: source, bytes: count)
             self.respondToSuperseded(sender, newest: newest, source: source, size: count)
@@ -31,30 +31,30 @@ extension ClusterRunner {
 
     /// Responds to a packet with an outdated epoch, so that its sender learns of the later process with its name.
     private func respondToSuperseded(_ sender: MemberIdentity, newest: MemberIdentity, source: PeerAddress, size: Int) {
-        let room = min(size, self.settings.gossip.payloadMax) - (PacketSealer.packetMax - self.payloadMax)
+        let room = min(size, self.settings.gossip.maxPayload) - (PacketSealer.maxPacket - self.maxPayload)
         guard room > 0 else { return }
         let record = self.view?.members.first { $0.identity.name == sender.name }
-        if sender.name == self.local.name || record?.identity == newest {
-            self.feed(.packet(payload: PaddingPayload.bytes(size: room), sender: sender, source: source))
-        } else if record == nil, self.now >= self.nextStaleEpochResponse {
+        if sender.name == self.localIdentity.name || record?.identity == newest {
+            self.dispatch(.packet(payload: PaddingPayload.bytes(size: room), sender: sender, source: source))
+        } else if record == nil, self.now >= self.nextStaleEpochResponseAt {
             // The machine has forgotten the later process, and would take the earlier one for a live member.
-            self.nextStaleEpochResponse = self.now + Self.staleEpochResponseInterval
+            self.nextStaleEpochResponseAt = self.now + Self.staleEpochResponseInterval
             guard let payload = StaleEpochPayload.bytes(newest: newest, at: source, size: room) else { return }
             self.send(payload, to: source)
         }
     }
 
     /// This node's maximum UDP payload size.
-    private var payloadMax: Int { PacketSealer.payloadMax(name: self.local.name) }
+    private var maxPayload: Int { PacketSealer.maxPayload(name: self.localIdentity.name) }
 
     func send(_ payload: [UInt8], to address: PeerAddress) {
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedTable``).
         guard !address.isUnspecified else { return }
-        guard let target = self.addresses?.target(address) else {
+        guard let target = self.addresses?.destination(address) else {
             // The socket lacks the address's IP version; the machine knows that, and has reported it to the operator.
             return self.traffic.count(.out, .udp, .failed, bytes: payload.count)
         }
-        guard let packet = self.sealer.packet(payload) else {
+        guard let packet = self.sealer.sealPacket(payload) else {
             return self.sendFailed(to: address, errno: EMSGSIZE, bytes: payload.count)
         }
         let error = self.socket?.send(packet, to: target) ?? EBADF
@@ -68,10 +68,10 @@ extension ClusterRunner {
             .sendFailed,
             .warning,
             "cannot send to a member",
-            ["address": "\(address.text)", "error": "\(String(cString: strerror(errno)))"],
+            ["address": "\(address.displayString)", "error": "\(String(cString: strerror(errno)))"],
             now: self.now
         )
-        self.feed(.sendFailed(to: address))
+        self.dispatch(.sendFailed(to: address))
     }
 
     /// Counts a dropped packet or frame, and logs it at a limited rate.
@@ -88,7 +88,7 @@ extension ClusterRunner {
             "dropped cluster packet: \(reason.explanation)",
             [
                 "fault": "\(reason.name)", "transport": "\(transport.rawValue)",
-                "source": "\(source?.text ?? "unknown")",
+                "source": "\(source?.displayString ?? "unknown")",
             ],
             now: self.now
         )
@@ -99,8 +99,8 @@ extension PacketDropReason {
     /// The likely cause, for operators.
     fileprivate var explanation: String {
         switch self {
-        case .foreign: "not an Apus gossip packet"
-        case .otherVersion: "incompatible Apus version"
+        case .badMagic: "not an Apus gossip packet"
+        case .unsupportedVersion: "incompatible Apus version"
         case .unsealed: "not encrypted; check whether the sender is configured as insecure"
         case .unknownKey: "encrypted with an unknown key"
         case .badSeal: "authentication failed; it is corrupt or from a different cluster"
@@ -127,7 +127,7 @@ final class DatagramHandler: ChannelInboundHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        self.runner.socketClosed()
+        self.runner.reopenSocket()
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {

@@ -18,14 +18,14 @@ package struct PeerQueryReply: Sendable, Equatable {
 
 /// Application-level queries between members.
 extension ClusterRunner {
-    private static let concurrentQueriesMax = 64
+    private static let maxConcurrentQueries = 64
     /// The response timeout, short enough for interactive use and long enough for a healthy member.
     private static let peerQueryTimeout = TimeAmount.milliseconds(800)
 
     func makeQueryClient() -> GossipTCPClient {
         GossipTCPClient(
-            exchangesMax: Self.concurrentQueriesMax,
-            frameMax: PacketSealer.frameMax(transferMax: self.settings.gossip.transferMax),
+            maxExchanges: Self.maxConcurrentQueries,
+            maxFrame: PacketSealer.maxFrame(maxTransfer: self.settings.gossip.maxTransfer),
             timeout: Self.peerQueryTimeout,
             eventLoop: self.eventLoop
         )
@@ -34,19 +34,19 @@ extension ClusterRunner {
     /// Queries the named live members, or all if `names` is nil, and returns their replies sorted by name.
     ///
     /// `usesLongTimeout` extends the timeout to as long as members keep a connection open.
-    func queryPeers(_ question: [UInt8], of names: Set<String>?, waitsLonger: Bool = false) -> EventLoopFuture<
+    func queryPeers(_ question: [UInt8], of names: Set<String>?, usesLongTimeout: Bool = false) -> EventLoopFuture<
         [PeerQueryReply]
     > {
         guard self.lifecycle == .running else { return self.eventLoop.makeSucceededFuture([]) }
-        let members = (self.view?.live ?? []).filter { member in
-            member.identity != self.local && names?.contains(member.identity.name) != false
+        let members = (self.view?.liveMembers ?? []).filter { member in
+            member.identity != self.localIdentity && names?.contains(member.identity.name) != false
         }
         let payload = PeerQuery.payload(request: question, settings: self.settings.gossip)
-        let timeout = waitsLonger ? self.serverTimeout : Self.peerQueryTimeout
+        let timeout = usesLongTimeout ? self.serverTimeout : Self.peerQueryTimeout
         var replies: [EventLoopFuture<PeerQueryReply>] = []
         for (index, member) in members.enumerated() {
             // Beyond the concurrency limit, each query waits for an earlier one.
-            let before = index < Self.concurrentQueriesMax ? nil : replies[index - Self.concurrentQueriesMax]
+            let before = index < Self.maxConcurrentQueries ? nil : replies[index - Self.maxConcurrentQueries]
             let outcome =
                 before.map { $0.flatMap { _ in self.query(member, payload, timeout) } }
                 ?? self.query(member, payload, timeout)
@@ -58,36 +58,36 @@ extension ClusterRunner {
     private func query(_ member: ClusterView.Member, _ payload: [UInt8], _ timeout: TimeAmount) -> EventLoopFuture<
         PeerQueryReply.Outcome
     > {
-        guard let number = member.protocolNumber, number >= GossipProtocol.inquiries else {
+        guard let number = member.protocolNumber, number >= GossipProtocol.peerQueries else {
             return self.eventLoop.makeSucceededFuture(member.protocolNumber == nil ? .noResponse : .unsupported)
         }
-        guard self.lifecycle == .running, let (request, mark) = self.sealer.request(payload) else {
+        guard self.lifecycle == .running, let (request, messageID) = self.sealer.sealRequest(payload) else {
             return self.eventLoop.makeSucceededFuture(.noResponse)
         }
         let promise = self.eventLoop.makePromise(of: PeerQueryReply.Outcome.self)
         let address = member.address
-        let isBegun = self.queryClient.begin(
+        let didStart = self.queryClient.startExchange(
             to: address.socketAddress,
             request: request,
             timeout: timeout,
-            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: mark) },
+            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: messageID) },
             completion: { [weak self] end in
-                let response = self?.response(of: end, to: mark, from: address, requestSize: request.count)
+                let response = self?.response(of: end, to: messageID, from: address, requestSize: request.count)
                 // Another node may have this address by now.
                 let isMember = response?.sender.name == member.identity.name
                 let bytes = isMember ? response.flatMap { PeerQuery.response(in: $0.payload) } : nil
                 promise.succeed(bytes.map(PeerQueryReply.Outcome.responded) ?? .noResponse)
             }
         )
-        if !isBegun { promise.succeed(.noResponse) }
+        if !didStart { promise.succeed(.noResponse) }
         return promise.futureResult
     }
 
     /// Responds to another member's ``PeerQuery``.
-    func respond(_ question: [UInt8], of mark: SealedMessageID) -> [UInt8]? {
+    func respondToPeerQuery(_ question: [UInt8], of messageID: SealedMessageID) -> [UInt8]? {
         guard let response = self.hooks.onPeerQuery(question) else { return nil }
         return PeerQuery.payload(response: response, settings: self.settings.gossip)
-            .flatMap { self.sealer.response($0, to: mark) }
+            .flatMap { self.sealer.sealResponse($0, to: messageID) }
     }
 }
 
@@ -100,17 +100,17 @@ extension ClusterRunner {
     func resolveThroughPeers(_ question: PeerLookupResult.Question) -> EventLoopFuture<PeerLookupResult?> {
         guard self.lifecycle == .running else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: PeerLookupResult?.self)
-        let isFirst = self.nameWaiters[question] == nil
-        self.nameWaiters[question, default: []].append(promise)
+        let isFirst = self.peerLookupWaiters[question] == nil
+        self.peerLookupWaiters[question, default: []].append(promise)
         guard isFirst else { return promise.futureResult }
         let timer = self.eventLoop.scheduleTask(in: Self.peerLookupTimeout) { self.completeLookup(nil, for: question) }
         promise.futureResult.whenComplete { _ in timer.cancel() }
-        self.feed(.resolveName(question))
+        self.dispatch(.resolveName(question))
         return promise.futureResult
     }
 
     /// Passes the response to all callers that asked for a name.
     func completeLookup(_ list: PeerLookupResult?, for question: PeerLookupResult.Question) {
-        for promise in self.nameWaiters.removeValue(forKey: question) ?? [] { promise.succeed(list) }
+        for promise in self.peerLookupWaiters.removeValue(forKey: question) ?? [] { promise.succeed(list) }
     }
 }

@@ -8,8 +8,8 @@ extension ClusterRunner {
     /// Nil means success.
     func recordContact(_ problem: SeedDiagnostics.Problem?, at address: PeerAddress) {
         // Anybody can send from any address, and only seeds are reported.
-        guard let seed = self.seeds.found.first(where: address.isSameEndpoint) else { return }
-        self.contacts.record(problem, at: seed, now: self.now)
+        guard let seed = self.seeds.resolvedAddresses.first(where: address.isSameEndpoint) else { return }
+        self.seedDiagnostics.record(problem, at: seed, now: self.now)
     }
 
     /// The seeds that have not joined, with the reasons.
@@ -20,18 +20,18 @@ extension ClusterRunner {
         self.seeds.all.flatMap { seed, addresses, failure -> [ClusterReport.Problem] in
             let name = Self.name(of: seed)
             if let failure {
-                guard self.now - failure.since >= self.contacts.gracePeriod else { return [] }
+                guard self.now - failure.since >= self.seedDiagnostics.gracePeriod else { return [] }
                 let text =
                     "cannot be resolved (\(failure.reason)): correct it in cluster.join, or fix DNS"
-                return [.init(name: name, kind: ClusterReport.Problem.unknownName, message: text)]
+                return [.init(name: name, kind: ClusterReport.Problem.unresolvedNameKind, message: text)]
             }
             let problems = addresses.map(self.problem)
             if let first = problems.first, let problem = first, problems.allSatisfy({ $0 != nil }) {
                 return [.init(name: name, kind: problem.name, message: problem.message)]
             }
             return zip(addresses, problems).compactMap { address, problem in
-                guard let problem, problem == .otherKey || problem == .otherCluster else { return nil }
-                return .init(name: "\(name) (\(address.text))", kind: problem.name, message: problem.message)
+                guard let problem, problem == .keyMismatch || problem == .clusterMismatch else { return nil }
+                return .init(name: "\(name) (\(address.displayString))", kind: problem.name, message: problem.message)
             }
         }
     }
@@ -43,7 +43,8 @@ extension ClusterRunner {
     /// The problem at a seed address, or nil if none is known or a live member is there.
     private func problem(at address: PeerAddress) -> SeedDiagnostics.Problem? {
         let isReachable = self.addresses?.canReach(address) ?? true
-        guard let problem = isReachable ? self.contacts.problem(at: address) : .otherVersion, !self.isLive(address)
+        guard let problem = isReachable ? self.seedDiagnostics.problem(at: address) : .ipVersionMismatch,
+            !self.isLive(address)
         else { return nil }
         // Instances on one host list each other as seeds, and not all of them need to be running.
         let isSpare = problem == .unreachable && self.metadata.instance > 0 && self.seeds.isOnThisHost(address)
@@ -51,7 +52,8 @@ extension ClusterRunner {
     }
 
     private func isLive(_ address: PeerAddress) -> Bool {
-        self.view?.live.contains { ([$0.address] + $0.otherAddresses).contains(where: address.isSameEndpoint) } ?? false
+        self.view?.liveMembers.contains { ([$0.address] + $0.otherAddresses).contains(where: address.isSameEndpoint) }
+            ?? false
     }
 
     /// The live members to which some traffic is blocked.
@@ -62,7 +64,7 @@ extension ClusterRunner {
     /// Logs changes in the set of missing seeds.
     func logSeedChanges() {
         // A problem from before a seed joined must not be blamed for a later outage.
-        self.contacts.forget(where: self.isLive)
+        self.seedDiagnostics.clearProblems(where: self.isLive)
         let missing = self.missingSeeds
         guard missing != self.loggedSeedProblems else { return }
         for seed in missing where !self.loggedSeedProblems.contains(seed) {

@@ -19,7 +19,7 @@ extension ClusterRunner {
                 delay: Self.housekeepingInterval
             ) { _ in self.runHousekeeping() },
         ]
-        self.nextLookup = self.now + self.settings.lookup.eagerInterval
+        self.nextSeedLookupAt = self.now + self.settings.lookup.retryInterval
     }
 
     func stopTicking() {
@@ -32,21 +32,22 @@ extension ClusterRunner {
         guard self.lifecycle == .running else { return }
         let now = self.now
         let isDue =
-            self.healthReportsAt.map { now + self.settings.gossipInterval > $0 + Self.healthReportsInterval } ?? true
+            self.healthReportsSampledAt.map { now + self.settings.gossipInterval > $0 + Self.healthReportsInterval }
+            ?? true
         if self.areHealthReportsStale || isDue {
             self.areHealthReportsStale = false
-            self.healthReportsAt = now
-            self.feed(.healthReports(self.hooks.sampleHealthReports(now)))
+            self.healthReportsSampledAt = now
+            self.dispatch(.healthReports(self.hooks.sampleHealthReports(now)))
         }
         self.localLoad = self.hooks.sampleLoad(now)
-        self.feed(.load(self.localLoad))
+        self.dispatch(.load(self.localLoad))
     }
 
     private func runHousekeeping() {
         self.log.flush(now: self.now)
         self.logSeedChanges()
-        if self.now >= self.nextLookup { self.lookUpSeeds() }
-        if self.now >= self.nextAddressCheck { self.checkHostAddresses() }
+        if self.now >= self.nextSeedLookupAt { self.lookUpSeeds() }
+        if self.now >= self.nextAddressCheckAt { self.checkHostAddresses() }
     }
 
     // MARK: This host
@@ -57,10 +58,10 @@ extension ClusterRunner {
     private func checkHostAddresses() {
         guard let addresses = self.addresses, addresses.reason < .configured else { return }
         let began = self.now
-        self.nextAddressCheck = began + Self.addressCheckInterval.upperBound
+        self.nextAddressCheckAt = began + Self.addressCheckInterval.upperBound
         self.seedLookup.look(up: []).whenSuccess { result in
             let pause = (self.now - began) * 50
-            self.nextAddressCheck =
+            self.nextAddressCheckAt =
                 self.now + min(max(pause, Self.addressCheckInterval.lowerBound), Self.addressCheckInterval.upperBound)
             // Checked even if the addresses have not changed since the last time: a new address may appear before the routes for
             // it.
@@ -73,18 +74,19 @@ extension ClusterRunner {
 
     /// Looks up the seeds on another thread.
     private func lookUpSeeds() {
-        guard !self.isLookingUp, !self.settings.seeds.isEmpty else { return }
-        self.lookUp(self.seedLookup.look(up: self.settings.seeds))
+        guard !self.isResolvingSeeds, !self.settings.seeds.isEmpty else { return }
+        self.applyWhenComplete(self.seedLookup.look(up: self.settings.seeds))
     }
 
     /// Applies the result of a running lookup when it completes.
-    func lookUp(_ lookup: EventLoopFuture<SeedTable.LookupResult>) {
-        self.isLookingUp = true
+    func applyWhenComplete(_ lookup: EventLoopFuture<SeedTable.LookupResult>) {
+        self.isResolvingSeeds = true
         lookup.whenComplete { result in
-            self.isLookingUp = false
+            self.isResolvingSeeds = false
             if case .success(let findings) = result { self.apply(findings) }
-            let isEager = self.seeds.isIncomplete || !self.isJoined
-            self.nextLookup = self.now + (isEager ? self.settings.lookup.eagerInterval : self.settings.lookup.interval)
+            let isEager = self.seeds.hasUnresolvedSeeds || !self.isJoined
+            self.nextSeedLookupAt =
+                self.now + (isEager ? self.settings.lookup.retryInterval : self.settings.lookup.interval)
         }
     }
 
@@ -93,7 +95,7 @@ extension ClusterRunner {
         else {
             return
         }
-        let bound: Logger.Metadata = ["address": "\(addresses.bound.text)"]
+        let bound: Logger.Metadata = ["address": "\(addresses.bound.displayString)"]
         self.log.write(
             .seedsUnreachable,
             .error,
@@ -119,6 +121,6 @@ extension ClusterRunner {
         self.refreshAddresses()
         guard self.lifecycle == .running, let addresses = self.addresses else { return }
         let after = self.seeds.addresses(for: addresses)
-        if after != before { self.feed(.seeds(after)) }
+        if after != before { self.dispatch(.seeds(after)) }
     }
 }

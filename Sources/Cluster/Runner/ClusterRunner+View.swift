@@ -11,41 +11,41 @@ extension ClusterRunner {
             loads[member.identity.name] = known?.identity == member.identity ? known : MemberLoad(member.identity)
         }
         self.memberLoads = loads
-        self.hooks.onView(view)
+        self.hooks.onViewChanged(view)
     }
 
-    func forget(_ member: MemberIdentity) {
+    func handleMemberGone(_ member: MemberIdentity) {
         if self.memberLoads[member.name]?.identity == member { self.memberLoads[member.name]?.clear() }
         self.hooks.onMemberGone(member)
     }
 
     /// Records that an authentic message came from a member.
     func recordMessage(_ sender: MemberIdentity) {
-        if self.memberLoads[sender.name]?.identity == sender { self.memberLoads[sender.name]?.heardAt = self.now }
+        if self.memberLoads[sender.name]?.identity == sender { self.memberLoads[sender.name]?.lastSeenAt = self.now }
     }
 
-    func joined() {
+    func handleJoined() {
         if self.hasFormerMembers {
             self.hasFormerMembers = false
-            self.feed(.seeds(self.addresses.map { self.seeds.addresses(for: $0) } ?? []))
+            self.dispatch(.seeds(self.addresses.map { self.seeds.addresses(for: $0) } ?? []))
         }
         guard !self.isJoined else { return }
         self.isJoined = true
         if !self.isAlone, self.addresses != nil {
-            self.logger.notice("joined the cluster", metadata: ["members": "\(self.view?.live.count ?? 1)"])
+            self.logger.notice("joined the cluster", metadata: ["members": "\(self.view?.liveMembers.count ?? 1)"])
         }
         self.hooks.onJoined()
     }
 
     /// Whether seeds are configured but no other live member is known.
-    var isAlone: Bool { !self.settings.seeds.isEmpty && (self.view?.live.count ?? 1) <= 1 }
+    var isAlone: Bool { !self.settings.seeds.isEmpty && (self.view?.liveMembers.count ?? 1) <= 1 }
 
     /// Whether there are seeds on other hosts, or seeds that cannot be looked up.
     ///
     /// Without such seeds it is normal for a node to be alone: the instances of one host are started one after the other, and
     /// there may be only one.
     private var hasRemoteSeeds: Bool {
-        self.seeds.isIncomplete || !self.seeds.found.allSatisfy { self.seeds.isOnThisHost($0) }
+        self.seeds.hasUnresolvedSeeds || !self.seeds.resolvedAddresses.allSatisfy { self.seeds.isOnThisHost($0) }
     }
 
     /// Logs that no seed responds.
@@ -58,26 +58,26 @@ extension ClusterRunner {
             "no other member responds: this node is alone and keeps trying to join",
             metadata: ["join": "\(seeds)"]
         )
-        self.hooks.onAlone()
+        self.hooks.onNoPeersFound()
     }
 
     /// The state of the cluster as operators see it.
     func report() -> ClusterReport {
         let now = self.now
         let members = (self.view?.members ?? []).map { member in
-            let isLocal = member.identity == self.local
+            let isLocal = member.identity == self.localIdentity
             let loads = self.memberLoads[member.identity.name]
             let load = isLocal ? self.localLoad : loads?.load ?? LoadReport()
             let localRate = self.localLoad.rates.reduce(0) { $0 + Double($1.milliPerSecond) } / 1_000
             return ClusterReport.Member(
                 identity: member.identity,
                 state: member.state,
-                address: member.address.text,
+                address: member.address.displayString,
                 metadata: member.metadata,
                 isTCPOnly: member.isTCPOnly,
                 protocolNumber: member.protocolNumber,
-                lastHeardAge: isLocal ? .zero : loads?.heardAt.map { max(.zero, now - $0) },
-                goneAge: member.goneSince.map { max(.zero, now - $0) },
+                timeSinceLastSeen: isLocal ? .zero : loads?.lastSeenAt.map { max(.zero, now - $0) },
+                timeSinceGone: member.goneSince.map { max(.zero, now - $0) },
                 inFlight: Int(load.inFlight),
                 connections: Int(load.connections),
                 accepted: Int(load.accepted),
@@ -97,7 +97,7 @@ extension ClusterRunner {
             members: members,
             overrides: self.view?.overrides ?? [],
             traffic: self.traffic.report,
-            rememberedSenders: self.opener.senderCount
+            trackedSenderCount: self.opener.senderCount
         )
     }
 }

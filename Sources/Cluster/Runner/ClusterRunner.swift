@@ -34,7 +34,7 @@ final class ClusterRunner: @unchecked Sendable {
     var lifecycle = Lifecycle.idle
     /// The gossip machine; nil before the start.
     var machine: GossipMachine?
-    var local: MemberIdentity
+    var localIdentity: MemberIdentity
     var metadata: MemberMetadata
     var sealer: PacketSealer
     var opener: PacketOpener
@@ -43,7 +43,7 @@ final class ClusterRunner: @unchecked Sendable {
     var socket: GossipSocket?
     lazy var server = self.makeServer()
     lazy var client = GossipTCPClient(
-        frameMax: PacketSealer.frameMax(transferMax: self.settings.gossip.transferMax),
+        maxFrame: PacketSealer.maxFrame(maxTransfer: self.settings.gossip.maxTransfer),
         timeout: TimeAmount(self.settings.gossip.exchangeTimeout),
         eventLoop: self.eventLoop
     )
@@ -56,8 +56,8 @@ final class ClusterRunner: @unchecked Sendable {
     var memberLoads: [String: MemberLoad] = [:]
     var isJoined = false
     /// The number of connections that were closed without a response, by member address.
-    var missingResponses: [PeerAddress: Int] = [:]
-    var contacts: SeedDiagnostics
+    var missingResponseCounts: [PeerAddress: Int] = [:]
+    var seedDiagnostics: SeedDiagnostics
     /// The seed problems that were last logged.
     var loggedSeedProblems: [ClusterReport.Problem] = []
     /// The overrides to save, as the machine last reported them.
@@ -66,9 +66,9 @@ final class ClusterRunner: @unchecked Sendable {
     var traffic = TrafficCounters()
     var log: DeduplicatingLog
     /// Callers waiting for the result of a connectivity survey.
-    var surveys: [EventLoopPromise<ConnectivitySurveyResult?>] = []
+    var surveyWaiters: [EventLoopPromise<ConnectivitySurveyResult?>] = []
     /// Callers waiting for a peer DNS lookup.
-    var nameWaiters: [PeerLookupResult.Question: [EventLoopPromise<PeerLookupResult?>]] = [:]
+    var peerLookupWaiters: [PeerLookupResult.Question: [EventLoopPromise<PeerLookupResult?>]] = [:]
 
     /// The hash of this node's certificates; nil as long as it shares none.
     var certificateDigest: UInt64?
@@ -86,17 +86,17 @@ final class ClusterRunner: @unchecked Sendable {
     var hasFormerMembers = false
     var restartedAt: Duration?
     /// The earliest time for the next response to a packet with an outdated epoch.
-    var nextStaleEpochResponse = Duration.zero
+    var nextStaleEpochResponseAt = Duration.zero
 
     /// The time for which the machine wants the next timer event.
     private var wakeAt: Duration?
     private var timer: (at: Duration, task: Scheduled<Void>)?
-    var healthReportsAt: Duration?
+    var healthReportsSampledAt: Duration?
     var areHealthReportsStale = true
     var tasks: [RepeatedTask] = []
-    var isLookingUp = false
-    var nextLookup = Duration.zero
-    var nextAddressCheck = Duration.zero
+    var isResolvingSeeds = false
+    var nextSeedLookupAt = Duration.zero
+    var nextAddressCheckAt = Duration.zero
 
     init(
         settings: ClusterSettings,
@@ -107,9 +107,9 @@ final class ClusterRunner: @unchecked Sendable {
         logger: Logger
     ) {
         var settings = settings
-        settings.gossip.payloadMax = min(
-            settings.gossip.payloadMax,
-            PacketSealer.payloadMax(name: settings.nodeName)
+        settings.gossip.maxPayload = min(
+            settings.gossip.maxPayload,
+            PacketSealer.maxPayload(name: settings.nodeName)
         )
         self.settings = settings
         self.hooks = hooks
@@ -125,35 +125,35 @@ final class ClusterRunner: @unchecked Sendable {
         )
         self.seedLookup = SeedLookup(eventLoop: eventLoop, settings: settings.lookup)
         let local = MemberIdentity(name: settings.nodeName, epoch: settings.epoch)
-        self.local = local
+        self.localIdentity = local
         self.metadata = settings.metadata
-        let transferMax = settings.gossip.transferMax
+        let maxTransfer = settings.gossip.maxTransfer
         self.sealer = PacketSealer(
-            local: local,
+            localIdentity: local,
             cluster: settings.clusterName,
             security: security,
-            transferMax: transferMax
+            maxTransfer: maxTransfer
         )
         self.opener = PacketOpener(
-            local: local,
+            localIdentity: local,
             cluster: settings.clusterName,
             security: security,
-            transferMax: transferMax
+            maxTransfer: maxTransfer
         )
         self.seeds = SeedTable(settings.seeds)
-        self.contacts = SeedDiagnostics(gracePeriod: settings.lookup.gracePeriod)
+        self.seedDiagnostics = SeedDiagnostics(gracePeriod: settings.lookup.gracePeriod)
     }
 
     /// The monotonic time.
     var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
     /// The present time, in the form that the machine needs.
-    var moment: GossipTime { GossipTime(monotonic: self.now, wallMilliseconds: self.wallClock()) }
+    var gossipTime: GossipTime { GossipTime(monotonic: self.now, wallMilliseconds: self.wallClock()) }
 
     // MARK: Steps
 
     /// Passes an event to the machine, and carries out the effects that it returns.
-    func feed(_ event: GossipEvent) {
+    func dispatch(_ event: GossipEvent) {
         self.eventLoop.assertInEventLoop()
         self.pendingEvents.append(event)
         self.processEvents()
@@ -173,7 +173,7 @@ final class ClusterRunner: @unchecked Sendable {
         self.isStepping = true
         while !self.pendingEvents.isEmpty {
             let event = self.pendingEvents.removeFirst()
-            guard let effects = self.machine?.step(now: self.moment, event: event) else { continue }
+            guard let effects = self.machine?.step(now: self.gossipTime, event: event) else { continue }
             self.performInOrder(effects)
         }
         self.isStepping = false
@@ -193,26 +193,26 @@ final class ClusterRunner: @unchecked Sendable {
         for effect in effects {
             if case .joined = effect { isJoined = true } else { self.perform(effect) }
         }
-        if isJoined { self.joined() }
+        if isJoined { self.handleJoined() }
     }
 
     private func perform(_ effect: GossipEffect) {
         switch effect {
         case .send(let payload, let address): self.send(payload, to: address)
-        case .exchange(let id, let address, let request): self.exchange(id, with: address, request)
+        case .exchange(let id, let address, let request): self.startExchange(id, with: address, request)
         case .wake(let time): self.wake(at: time)
         case .publish(let view): self.publish(view)
         case .load(let member, let report): self.receive(report, from: member)
         case .healthReports(let member, let healthReports): self.hooks.onHealthReports(member, healthReports)
-        case .memberGone(let member): self.forget(member)
-        case .persist(let overrides):
+        case .memberGone(let member): self.handleMemberGone(member)
+        case .persistOverrides(let overrides):
             self.savedOverrides = overrides
             self.persister.save(overrides) { self.log.logSaveFailure($0, now: self.now) }
-        case .joined: self.joined()
-        case .alone: self.reportAlone()
+        case .joined: self.handleJoined()
+        case .noPeersFound: self.reportAlone()
         case .nameConflict(let holder, let address): self.conflictingNode = (holder, address)
         case .staleEpoch(let holder): self.supersededBy = holder
-        case .surveyed(let result): self.completeSurvey(result)
+        case .surveyCompleted(let result): self.completeSurvey(result)
         case .resolved(let question, let list): self.completeLookup(list, for: question)
         case .certificateDigest(let digest, let member): self.hooks.onCertificateDigest(member.name, digest)
         case .certificates(let response, let name): self.completeCertificateRequest(response, of: name)
@@ -255,7 +255,7 @@ final class ClusterRunner: @unchecked Sendable {
         guard let wakeAt = self.wakeAt else { return }
         if self.now >= wakeAt {
             self.wakeAt = nil
-            self.feed(.timer)
+            self.dispatch(.timer)
         }
         self.setTimer()
     }

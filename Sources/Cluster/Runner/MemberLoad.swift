@@ -3,11 +3,11 @@ import Gossip
 /// A member's latest load report and the time of its last direct message.
 struct MemberLoad {
     /// The most pools whose rates are kept of one member.
-    private static let ratesMax = 4_096
+    private static let maxRates = 4_096
 
     let identity: MemberIdentity
     /// When the member's last message arrived, or nil before the first.
-    var heardAt: Duration?
+    var lastSeenAt: Duration?
     private(set) var load = LoadReport()
     private var rates: [PoolKey: UInt32] = [:]
 
@@ -23,7 +23,7 @@ struct MemberLoad {
         self.load.inFlight = report.inFlight
         self.load.connections = report.connections
         self.load.accepted = report.accepted
-        for rate in report.rates where self.rates.count < Self.ratesMax || self.rates[rate.key] != nil {
+        for rate in report.rates where self.rates.count < Self.maxRates || self.rates[rate.key] != nil {
             self.rates[rate.key] = rate.milliPerSecond == 0 ? nil : rate.milliPerSecond
         }
     }

@@ -15,15 +15,15 @@ struct FrameBuffer {
     /// The size in bytes of the length prefix.
     static let prefixSize = 4
 
-    private let sizeMax: Int
+    private let maxSize: Int
     private let headerSize: Int
     private var bytes = ByteBuffer()
     private var didReturnHeader = false
 
-    /// Creates a buffer for a frame of up to `sizeMax` bytes, excluding the prefix, which yields its first `headerSize`
+    /// Creates a buffer for a frame of up to `maxSize` bytes, excluding the prefix, which yields its first `headerSize`
     /// bytes early.
-    init(sizeMax: Int, headerSize: Int) {
-        self.sizeMax = sizeMax
+    init(maxSize: Int, headerSize: Int) {
+        self.maxSize = maxSize
         self.headerSize = headerSize
     }
 
@@ -41,7 +41,7 @@ struct FrameBuffer {
         guard let length = self.bytes.getInteger(at: self.bytes.readerIndex, as: UInt32.self) else {
             return .incomplete
         }
-        guard length > 0, length <= UInt32(clamping: self.sizeMax) else { return .oversized }
+        guard length > 0, length <= UInt32(clamping: self.maxSize) else { return .oversized }
         let size = Int(length)
         let start = self.bytes.readerIndex + Self.prefixSize
         let available = self.bytes.readableBytes - Self.prefixSize

@@ -23,13 +23,13 @@ final class GossipSocket: @unchecked Sendable {
     private let descriptor: CInt
     private var channel: (any Channel)?
     /// Whether the channel owns the descriptor, so that only it may close it.
-    private var isHandedOver = false
+    private var isOwnedByChannel = false
     private var isClosed = false
 
     /// The number of datagrams read by one system call.
-    private static let batch = 16
+    private static let datagramsPerRead = 16
     /// The buffer size for each datagram: more than any valid packet has, so that longer ones are recognized.
-    private static let slotSize = 2_048
+    private static let datagramBufferSize = 2_048
     /// The size of the kernel's receive buffer: enough for what a full mesh sends while this node is paused for a second.
     private static let receiveBufferSize: CInt = 1 << 20
 
@@ -57,20 +57,20 @@ final class GossipSocket: @unchecked Sendable {
     }
 
     deinit {
-        if !self.isHandedOver, !self.isClosed { Glibc.close(self.descriptor) }
+        if !self.isOwnedByChannel, !self.isClosed { Glibc.close(self.descriptor) }
     }
 
     /// Starts reading with the handler that `handler` creates, and transfers the descriptor to the channel.
-    func read(
+    func startReading(
         on eventLoop: any EventLoop,
         _ handler: @escaping @Sendable () -> any ChannelHandler
     ) -> EventLoopFuture<Void> {
-        self.isHandedOver = true
+        self.isOwnedByChannel = true
         return DatagramBootstrap(group: eventLoop)
-            .channelOption(.datagramVectorReadMessageCount, value: Self.batch)
+            .channelOption(.datagramVectorReadMessageCount, value: Self.datagramsPerRead)
             .channelOption(
                 .recvAllocator,
-                value: FixedSizeRecvByteBufferAllocator(capacity: Self.batch * Self.slotSize)
+                value: FixedSizeRecvByteBufferAllocator(capacity: Self.datagramsPerRead * Self.datagramBufferSize)
             )
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -107,7 +107,7 @@ final class GossipSocket: @unchecked Sendable {
     func close() {
         guard !self.isClosed else { return }
         self.isClosed = true
-        if !self.isHandedOver { Glibc.close(self.descriptor) }
+        if !self.isOwnedByChannel { Glibc.close(self.descriptor) }
         self.channel?.close(promise: nil)
     }
 

@@ -7,22 +7,22 @@ import NIOPosix
 /// Confined to its event loop.
 final class GossipTCPClient {
     /// The concurrency limit: the gossip machine's 16 exchanges, plus a join and a state transfer.
-    static let exchangesMax = 18
+    static let maxExchanges = 18
 
-    private let exchangesMax: Int
+    private let maxExchanges: Int
     private let eventLoop: any EventLoop
-    private let frameMax: Int
+    private let maxFrame: Int
     private let timeout: TimeAmount
     private var exchanges: [OutboundExchange] = []
 
     init(
-        exchangesMax: Int = GossipTCPClient.exchangesMax,
-        frameMax: Int,
+        maxExchanges: Int = GossipTCPClient.maxExchanges,
+        maxFrame: Int,
         timeout: TimeAmount,
         eventLoop: any EventLoop
     ) {
-        self.exchangesMax = exchangesMax
-        self.frameMax = frameMax
+        self.maxExchanges = maxExchanges
+        self.maxFrame = maxFrame
         self.timeout = timeout
         self.eventLoop = eventLoop
     }
@@ -36,17 +36,17 @@ final class GossipTCPClient {
     ///   - precheck: Returns a reason to drop the response, given its header.
     ///   - completion: Called once with the result, unless ``cancelAll()`` comes first.
     /// - Returns: False if too many exchanges are in progress.
-    func begin(
+    func startExchange(
         to address: SocketAddress,
         request: [UInt8],
         timeout: TimeAmount? = nil,
         precheck: @escaping ([UInt8]) -> PacketDropReason?,
         completion: @escaping (OutboundExchange.Outcome) -> Void
     ) -> Bool {
-        guard self.exchanges.count < self.exchangesMax else { return false }
+        guard self.exchanges.count < self.maxExchanges else { return false }
         let exchange = OutboundExchange(
             request: request,
-            frame: FrameBuffer(sizeMax: self.frameMax, headerSize: SealHeader.sizeMax),
+            frame: FrameBuffer(maxSize: self.maxFrame, headerSize: SealHeader.maxSize),
             precheck: precheck
         )
         exchange.completion = { [weak self, weak exchange] end in
@@ -55,7 +55,7 @@ final class GossipTCPClient {
         }
         self.exchanges.append(exchange)
         let (bound, timeout) = (NIOLoopBound(exchange, eventLoop: self.eventLoop), timeout ?? self.timeout)
-        exchange.deadline = self.eventLoop.scheduleTask(in: timeout) { bound.value.timeOut() }
+        exchange.timeoutTask = self.eventLoop.scheduleTask(in: timeout) { bound.value.timeOut() }
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
             .channelInitializer { channel in
@@ -64,13 +64,13 @@ final class GossipTCPClient {
                 }
             }
             .connect(to: address)
-            .whenFailure { _ in bound.value.end(.failed) }
+            .whenFailure { _ in bound.value.complete(.failed) }
         return true
     }
 
     /// Ends all exchanges and reports them as failed.
     func failAll() {
-        for exchange in self.exchanges { exchange.end(.failed) }
+        for exchange in self.exchanges { exchange.complete(.failed) }
     }
 
     /// Ends all exchanges without calling their completions.
@@ -79,7 +79,7 @@ final class GossipTCPClient {
         self.exchanges = []
         for exchange in exchanges {
             exchange.completion = nil
-            exchange.end(.failed)
+            exchange.complete(.failed)
         }
     }
 }

@@ -9,9 +9,9 @@ import NIOPosix
 ///
 /// Confined to its event loop.
 final class GossipTCPServer: @unchecked Sendable {
-    static let connectionsMax = 64
+    static let maxConnections = 64
     /// The limit on the bytes of all incomplete requests together, as a multiple of the largest frame.
-    private static let framesMax = 4
+    private static let maxFrames = 4
     /// The listen backlog: connections that the kernel may hold until they are accepted.
     private static let backlog: CInt = 128
 
@@ -21,15 +21,15 @@ final class GossipTCPServer: @unchecked Sendable {
         /// Returns the response to a request, or nil to close the connection.
         var respond: ([UInt8], SocketAddress?) -> [UInt8]?
         /// A request was dropped after this many bytes.
-        var dropped: (PacketDropReason, SocketAddress?, Int) -> Void
+        var onRequestDropped: (PacketDropReason, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
-        var ended: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
+        var onConnectionFailed: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
         /// Reports whether a response was written, and its size.
-        var responded: (Bool, Int) -> Void
+        var onResponseWritten: (Bool, Int) -> Void
     }
 
     let callbacks: Callbacks
-    let frameMax: Int
+    let maxFrame: Int
     let timeout: TimeAmount
     private let eventLoop: any EventLoop
     private var channel: (any Channel)?
@@ -37,9 +37,9 @@ final class GossipTCPServer: @unchecked Sendable {
     private var connections: [InboundExchange] = []
     private var bufferedBytes = 0
 
-    init(callbacks: Callbacks, frameMax: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
+    init(callbacks: Callbacks, maxFrame: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
         self.callbacks = callbacks
-        self.frameMax = frameMax
+        self.maxFrame = maxFrame
         self.timeout = timeout
         self.eventLoop = eventLoop
     }
@@ -73,17 +73,17 @@ final class GossipTCPServer: @unchecked Sendable {
     }
 
     /// Adds a new connection; if there are too many, closes another one.
-    func opened(_ connection: InboundExchange) {
+    func addConnection(_ connection: InboundExchange) {
         self.connections.append(connection)
-        guard self.connections.count > Self.connectionsMax else { return }
+        guard self.connections.count > Self.maxConnections else { return }
         let index = self.connections.firstIndex { !$0.isResponding } ?? self.connections.count - 1
         let oldest = self.connections.remove(at: index)
-        self.callbacks.ended(.rejected, oldest.source, oldest.bufferedBytes)
+        self.callbacks.onConnectionFailed(.rejected, oldest.remoteAddress, oldest.bufferedBytes)
         oldest.close()
     }
 
     /// Removes a connection that has ended.
-    func closed(_ connection: InboundExchange) {
+    func removeConnection(_ connection: InboundExchange) {
         self.connections.removeAll { $0 === connection }
         self.bufferedBytes -= connection.bufferedBytes
     }
@@ -91,19 +91,19 @@ final class GossipTCPServer: @unchecked Sendable {
     /// Counts bytes of an incomplete request; if there are too many, closes the connection that holds the most.
     ///
     /// - Returns: Whether this connection may continue.
-    func buffered(_ count: Int, by connection: InboundExchange) -> Bool {
+    func reserveBufferBytes(_ count: Int, by connection: InboundExchange) -> Bool {
         self.bufferedBytes += count
-        while self.bufferedBytes > self.frameMax * Self.framesMax {
+        while self.bufferedBytes > self.maxFrame * Self.maxFrames {
             let largest = self.connections.max { $0.bufferedBytes < $1.bufferedBytes }
             guard let largest, largest !== connection, largest.bufferedBytes > 0 else { return false }
-            self.callbacks.ended(.rejected, largest.source, largest.bufferedBytes)
+            self.callbacks.onConnectionFailed(.rejected, largest.remoteAddress, largest.bufferedBytes)
             largest.evict()
         }
         return true
     }
 
     /// Subtracts the bytes of a request that is complete.
-    func released(_ count: Int) {
+    func releaseBufferBytes(_ count: Int) {
         self.bufferedBytes -= count
     }
 }

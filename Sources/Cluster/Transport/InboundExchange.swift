@@ -18,14 +18,14 @@ final class InboundExchange: ChannelInboundHandler {
     private let server: GossipTCPServer
     private var state: State
     private var context: ChannelHandlerContext?
-    private var deadline: Scheduled<Void>?
-    private(set) var source: SocketAddress?
+    private var timeoutTask: Scheduled<Void>?
+    private(set) var remoteAddress: SocketAddress?
     /// The request bytes counted against the server's buffer limit.
     private(set) var bufferedBytes = 0
 
     init(server: GossipTCPServer) {
         self.server = server
-        self.state = .reading(FrameBuffer(sizeMax: server.frameMax, headerSize: SealHeader.sizeMax))
+        self.state = .reading(FrameBuffer(maxSize: server.maxFrame, headerSize: SealHeader.maxSize))
     }
 
     var isResponding: Bool {
@@ -37,10 +37,10 @@ final class InboundExchange: ChannelInboundHandler {
     }
 
     func channelActive(context: ChannelHandlerContext) {
-        self.source = context.remoteAddress
-        self.server.opened(self)
+        self.remoteAddress = context.remoteAddress
+        self.server.addConnection(self)
         let exchange = NIOLoopBound(self, eventLoop: context.eventLoop)
-        self.deadline = context.eventLoop.scheduleTask(in: self.server.timeout) { exchange.value.end(.timeout) }
+        self.timeoutTask = context.eventLoop.scheduleTask(in: self.server.timeout) { exchange.value.end(.timeout) }
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -50,7 +50,7 @@ final class InboundExchange: ChannelInboundHandler {
         let bytes = self.unwrapInboundIn(data)
         frame.append(bytes)
         self.bufferedBytes += bytes.readableBytes
-        guard self.server.buffered(bytes.readableBytes, by: self) else { return self.drop(.oversized) }
+        guard self.server.reserveBufferBytes(bytes.readableBytes, by: self) else { return self.drop(.oversized) }
         while true {
             switch frame.next() {
             case .incomplete:
@@ -67,10 +67,12 @@ final class InboundExchange: ChannelInboundHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        if case .reading = self.state { self.server.callbacks.ended(.failed, self.source, self.bufferedBytes) }
+        if case .reading = self.state {
+            self.server.callbacks.onConnectionFailed(.failed, self.remoteAddress, self.bufferedBytes)
+        }
         self.state = .closed
-        self.deadline?.cancel()
-        self.server.closed(self)
+        self.timeoutTask?.cancel()
+        self.server.removeConnection(self)
         self.context = nil
     }
 
@@ -86,18 +88,19 @@ final class InboundExchange: ChannelInboundHandler {
 
     /// Drops the bytes that were read, and closes the connection.
     func evict() {
-        self.release()
+        self.releaseBuffer()
         self.close()
     }
 
-    private func release() {
-        self.server.released(self.bufferedBytes)
+    private func releaseBuffer() {
+        self.server.releaseBufferBytes(self.bufferedBytes)
         self.bufferedBytes = 0
     }
 
     private func respond(_ request: [UInt8]) {
-        self.release()
-        guard let response = self.server.callbacks.respond(request, self.source), let context = self.context else {
+        self.releaseBuffer()
+        guard let response = self.server.callbacks.respond(request, self.remoteAddress), let context = self.context
+        else {
             return self.close()
         }
         self.state = .responding
@@ -105,7 +108,7 @@ final class InboundExchange: ChannelInboundHandler {
         let exchange = NIOLoopBound(self, eventLoop: context.eventLoop)
         written.futureResult.whenComplete { result in
             let isWritten = if case .success = result { true } else { false }
-            exchange.value.server.callbacks.responded(isWritten, response.count)
+            exchange.value.server.callbacks.onResponseWritten(isWritten, response.count)
             exchange.value.close()
         }
         let bytes = FrameBuffer.encode(response, allocator: context.channel.allocator)
@@ -113,12 +116,14 @@ final class InboundExchange: ChannelInboundHandler {
     }
 
     private func drop(_ reason: PacketDropReason) {
-        self.server.callbacks.dropped(reason, self.source, self.bufferedBytes)
+        self.server.callbacks.onRequestDropped(reason, self.remoteAddress, self.bufferedBytes)
         self.close()
     }
 
     private func end(_ outcome: TrafficCounters.Outcome) {
-        if case .reading = self.state { self.server.callbacks.ended(outcome, self.source, self.bufferedBytes) }
+        if case .reading = self.state {
+            self.server.callbacks.onConnectionFailed(outcome, self.remoteAddress, self.bufferedBytes)
+        }
         self.close()
     }
 }

@@ -21,7 +21,7 @@ final class OutboundExchange: ChannelInboundHandler {
     /// Called with the result; nil once it was called.
     var completion: ((Outcome) -> Void)?
     /// The timeout of the exchange.
-    var deadline: Scheduled<Void>?
+    var timeoutTask: Scheduled<Void>?
 
     private let request: [UInt8]
     private var frame: FrameBuffer
@@ -60,32 +60,32 @@ final class OutboundExchange: ChannelInboundHandler {
                 return
             case .header(let header):
                 if let reason = self.precheck(header) {
-                    return self.end(.dropped(reason, bytes: self.frame.count))
+                    return self.complete(.dropped(reason, bytes: self.frame.count))
                 }
             case .oversized:
-                return self.end(.dropped(.oversized, bytes: self.frame.count))
+                return self.complete(.dropped(.oversized, bytes: self.frame.count))
             case .complete(let response):
-                return self.end(.responded(response))
+                return self.complete(.responded(response))
             }
         }
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        self.end(self.isConnected ? .noResponse : .failed)
+        self.complete(self.isConnected ? .noResponse : .failed)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         // A peer that closes without reading the whole request causes a reset.
-        self.end(self.isConnected ? .noResponse : .failed)
+        self.complete(self.isConnected ? .noResponse : .failed)
     }
 
-    func timeOut() { self.end(.timeout(isConnected: self.isConnected)) }
+    func timeOut() { self.complete(.timeout(isConnected: self.isConnected)) }
 
     /// Completes the exchange, at most once.
-    func end(_ end: Outcome) {
+    func complete(_ end: Outcome) {
         guard !self.isFinished else { return }
         self.isFinished = true
-        self.deadline?.cancel()
+        self.timeoutTask?.cancel()
         self.context?.close(promise: nil)
         let completion = self.completion
         self.completion = nil

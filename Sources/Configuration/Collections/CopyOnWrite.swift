@@ -35,7 +35,7 @@ package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked S
 }
 
 /// Interns recently parsed values, so that equal ones share memory.
-struct RecentValues<Value: Equatable & Sendable> {
+struct RecentValueInterner<Value: Equatable & Sendable> {
     /// The number of recent values to keep.
     private static var limit: Int { 32 }
 
@@ -43,7 +43,7 @@ struct RecentValues<Value: Equatable & Sendable> {
     private var values: [CopyOnWrite<Value>] = []
 
     /// Replaces a value with an equal, recently used one.
-    mutating func share(_ value: inout CopyOnWrite<Value>) {
+    mutating func intern(_ value: inout CopyOnWrite<Value>) {
         if let index = values.firstIndex(of: value) { value = values.remove(at: index) }
         values.insert(value, at: 0)
         if values.count > Self.limit { values.removeLast() }

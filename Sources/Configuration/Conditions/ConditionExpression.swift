@@ -96,39 +96,39 @@ package indirect enum ConditionExpression: Hashable {
         case .condition(let condition): return [[isNegated ? condition.negated : condition]]
         case .secure, .port, .unknown: return [[nil]]
         case .not(let inner): return inner.alternatives(isNegated: !isNegated)
-        case .all(let parts): return isNegated ? Self.sum(parts, isNegated) : Self.product(parts, isNegated)
-        case .any(let parts): return isNegated ? Self.product(parts, isNegated) : Self.sum(parts, isNegated)
+        case .all(let parts): return isNegated ? Self.disjunction(parts, isNegated) : Self.conjunction(parts, isNegated)
+        case .any(let parts): return isNegated ? Self.conjunction(parts, isNegated) : Self.disjunction(parts, isNegated)
         }
     }
 
-    private static let limit = 64
+    private static let maxAlternatives = 64
 
-    private static func sum(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
+    private static func disjunction(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
         var sum: [[Condition?]] = []
         for part in parts {
             guard let more = part.alternatives(isNegated: isNegated) else { return nil }
             sum += more
         }
-        return sum.count > limit ? nil : sum
+        return sum.count > maxAlternatives ? nil : sum
     }
 
-    private static func product(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
+    private static func conjunction(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
         var product: [[Condition?]] = [[]]
         for part in parts {
             guard let more = part.alternatives(isNegated: isNegated) else { return nil }
             product = product.flatMap { one in more.map { one + $0 } }
-            if product.count > limit { return nil }
+            if product.count > maxAlternatives { return nil }
         }
         return product
     }
 
     /// Whether the expression contains an unsupported condition.
-    package var hasUnknown: Bool {
+    package var hasUnknownCondition: Bool {
         switch self {
         case .unknown: true
         case .constant, .condition, .secure, .port: false
-        case .not(let inner): inner.hasUnknown
-        case .all(let parts), .any(let parts): parts.contains(where: \.hasUnknown)
+        case .not(let inner): inner.hasUnknownCondition
+        case .all(let parts), .any(let parts): parts.contains(where: \.hasUnknownCondition)
         }
     }
 }

@@ -58,12 +58,12 @@ package struct MatchBuilder {
     private static let matchLimit = 512
 
     /// Whether the route rejects requests, so that matching too many is safer than too few.
-    package var rejects: Bool
+    package var rejectsRequests: Bool
     /// Whether conditions that Apus cannot negate are written as regular expressions.
     package var negatesWithRegex: Bool
 
-    package init(rejects: Bool = false, negatesWithRegex: Bool = false) {
-        (self.rejects, self.negatesWithRegex) = (rejects, negatesWithRegex)
+    package init(rejectsRequests: Bool = false, negatesWithRegex: Bool = false) {
+        (self.rejectsRequests, self.negatesWithRegex) = (rejectsRequests, negatesWithRegex)
     }
 
     /// Returns the matches equivalent to an expression: empty if it is never true, nil if it cannot be expressed.
@@ -73,7 +73,7 @@ package struct MatchBuilder {
         for conditions in alternatives {
             // Fail closed on an unknown condition: a rejecting route omits the condition, and any other route is
             // dropped.
-            if !rejects, conditions.contains(nil) { continue }
+            if !rejectsRequests, conditions.contains(nil) { continue }
             var matches = [Match()]
             for condition in conditions.compactMap({ $0 }) {
                 var next: [Match] = []
@@ -162,7 +162,7 @@ package struct MatchBuilder {
     private func addingHost(_ condition: Condition, to match: Match) -> [Match]? {
         var changed = match
         if !condition.isNegated, let hosts = Self.hosts(condition.patterns) {
-            changed.hosts = match.hosts.isEmpty ? hosts : Self.common(match.hosts, hosts)
+            changed.hosts = match.hosts.isEmpty ? hosts : Self.commonHosts(match.hosts, hosts)
             return changed.hosts.isEmpty ? [] : [changed]
         }
         guard !condition.isNegated || negatesWithRegex else { return nil }
@@ -175,7 +175,7 @@ package struct MatchBuilder {
     }
 
     /// The hosts that both lists match.
-    private static func common(_ one: [String], _ other: [String]) -> [String] {
+    private static func commonHosts(_ one: [String], _ other: [String]) -> [String] {
         func covers(_ pattern: String, _ host: String) -> Bool {
             pattern == host || pattern.hasPrefix("*.") && host != "*" && host.hasSuffix(pattern.dropFirst())
         }

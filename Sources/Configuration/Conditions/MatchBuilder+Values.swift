@@ -26,7 +26,7 @@ extension MatchBuilder {
             if text.hasSuffix("/") { return .prefix(Self.withoutTrailingSlash(text)) }
             // Other proxies also match a prefix that ends mid-segment, and requests they reject must stay rejected.
             let endsSegment = text.last.map { $0.isLetter || $0.isNumber } ?? false
-            return rejects || !endsSegment ? .regex(pattern.regex) : .prefix(text)
+            return rejectsRequests || !endsSegment ? .regex(pattern.regex) : .prefix(text)
         case .exact, .prefix, .suffix, .substring, .regexSearch, .whole: return .regex(pattern.regex)
         }
     }

@@ -50,12 +50,12 @@ package struct Pattern: Hashable {
         if all.allSatisfy({ $0.hasPrefix("(?i)") }) {
             return "(?i)" + all.map { $0.dropFirst(4) }.joined(separator: "|")
         }
-        if !all.contains(where: { $0.hasPrefix("(?") }) { return shortened(patterns) ?? all.joined(separator: "|") }
+        if !all.contains(where: { $0.hasPrefix("(?") }) { return factoredRegex(patterns) ?? all.joined(separator: "|") }
         return all.map { $0.hasPrefix("(?i)") ? "(?i:\($0.dropFirst(4)))" : $0 }.joined(separator: "|")
     }
 
     /// Combines patterns of one kind, factoring out their common parts: `.*\.(css|js)`.
-    private static func shortened(_ patterns: [Self]) -> String? {
+    private static func factoredRegex(_ patterns: [Self]) -> String? {
         guard let kind = patterns.first?.kind, patterns.allSatisfy({ $0.kind == kind }),
             let start = patterns.first?.text.first, patterns.allSatisfy({ $0.text.first == start }),
             patterns.allSatisfy({ $0.text.count > 1 })

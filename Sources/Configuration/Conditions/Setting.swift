@@ -82,14 +82,14 @@ package struct Settings: Equatable, Sendable {
     }
 
     /// Recursively adds the entries of `other` that are missing here.
-    package mutating func fill(from other: Settings) {
+    package mutating func addMissingEntries(from other: Settings) {
         for entry in other.entries {
             guard let index = entries.firstIndex(where: { $0.key == entry.key }) else {
                 entries.append(entry)
                 continue
             }
             if case .mapping(var own) = entries[index].value, case .mapping(let more) = entry.value {
-                own.fill(from: more)
+                own.addMissingEntries(from: more)
                 entries[index].value = .mapping(own)
             }
         }

@@ -3,11 +3,11 @@ package struct ConfigurationFragment: Sendable, Equatable {
     /// The object's unique, human-readable name, such as `container shop-web-1`.
     package var origin: String
     /// The object's creation time in Unix seconds; the older fragment wins a conflict.
-    package var created: Int
+    package var creationTime: Int
     private var sections: Sections
     package var source = FragmentSource.docker
     /// The suffix of the pool names; nil uses the last word of the origin.
-    package var explicitScope: String?
+    package var explicitPoolNameSuffix: String?
     /// The backend list that the source supplies for each pool without `backends`, by pool name.
     package var backendLists: [String: String] = [:]
     package var certificates: [SuppliedCertificate] = []
@@ -40,12 +40,12 @@ package struct ConfigurationFragment: Sendable, Equatable {
     }
 
     /// Creates a fragment whose values have source locations.
-    package init(origin: String, created: Int, tree: ConfigurationTree) {
-        (self.origin, self.created, self.sections) = (origin, created, .tree(tree))
+    package init(origin: String, creationTime: Int, tree: ConfigurationTree) {
+        (self.origin, self.creationTime, self.sections) = (origin, creationTime, .tree(tree))
     }
 
-    package init(origin: String, created: Int, settings: Settings) {
-        (self.origin, self.created, self.sections) = (origin, created, .settings(PackedSettings(settings)))
+    package init(origin: String, creationTime: Int, settings: Settings) {
+        (self.origin, self.creationTime, self.sections) = (origin, creationTime, .settings(PackedSettings(settings)))
     }
 
     package var tree: ConfigurationTree {
@@ -56,21 +56,22 @@ package struct ConfigurationFragment: Sendable, Equatable {
         }
     }
 
-    package var age: FragmentAge { FragmentAge(created: created, origin: origin) }
+    package var age: FragmentAge { FragmentAge(creationTime: creationTime, origin: origin) }
 
     /// The suffix of the pool names.
-    var scope: String {
-        explicitScope ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+    var poolNameSuffix: String {
+        explicitPoolNameSuffix
+            ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
     }
 }
 
 /// The sort key of fragments: oldest first, then by origin.
 package struct FragmentAge: Comparable, Sendable {
-    var created: Int
+    var creationTime: Int
     var origin: String
 
     package static func < (one: Self, other: Self) -> Bool {
-        (one.created, one.origin) < (other.created, other.origin)
+        (one.creationTime, one.origin) < (other.creationTime, other.origin)
     }
 }
 
@@ -128,7 +129,7 @@ package struct SuppliedBackendTLS: Sendable, Hashable {
     /// PEM: the CAs that verify backend certificates; nil disables verification.
     package var caCertificates: [UInt8]?
     /// The maximum number of intermediate CAs; nil for no limit.
-    package var depth: Int?
+    package var verifyDepth: Int?
     /// The client certificate presented to backends, if any.
     package var certificate: SuppliedCertificate?
 

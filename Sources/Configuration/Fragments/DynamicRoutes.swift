@@ -8,7 +8,7 @@
 /// Routes for different exact hosts never match the same request, so each ``RouteBucket`` is sorted separately.
 struct DynamicRoutes {
     /// The maximum number of routes per listener, static and dynamic.
-    static let limit = 65_536
+    static let maxRoutes = 65_536
 
     private let listener: String
     private let isDynamicListener: Bool
@@ -24,14 +24,14 @@ struct DynamicRoutes {
     private var certificateRequests = ShardedTable<Int>()
     /// The hosts whose count changed since the last update, and whether each was requested then.
     private var previouslyRequested: [String: Bool] = [:]
-    private var addedCount = 0
+    private var dynamicRouteCount = 0
     /// How many routes may be added.
     private let capacity: Int
 
     /// `listener` is a static listener or the initial state of a ``DynamicListener``.
     init(to listener: Listener, isDynamicListener: Bool) {
         (self.listener, self.isDynamicListener, capacity) = (
-            listener.name, isDynamicListener, Self.limit - listener.routes.count
+            listener.name, isDynamicListener, Self.maxRoutes - listener.routes.count
         )
         ordersCertificates = listener.tls?.ordersForRouteHosts == true
         let first = listener.leadingRoutes
@@ -47,26 +47,26 @@ struct DynamicRoutes {
     }
 
     /// The groups as of the last ``update(poolIndex:)``; see ``Listener/dynamicRoutes``.
-    var groups: [RouteGroup] { addedCount == 0 ? [] : buckets.flatMap(\.groups) + catchAll }
+    var groups: [RouteGroup] { dynamicRouteCount == 0 ? [] : buckets.flatMap(\.groups) + catchAll }
 
     // MARK: Fragments
 
-    func hasCapacity(for fragment: ParsedFragment) -> Bool { addedCount + count(of: fragment) <= capacity }
+    func hasCapacity(for fragment: ParsedFragment) -> Bool { dynamicRouteCount + routeCount(of: fragment) <= capacity }
 
     mutating func add(_ fragment: ParsedFragment) {
-        addedCount += count(of: fragment)
+        dynamicRouteCount += routeCount(of: fragment)
         countCertificateRequests(of: fragment, by: 1)
         forEachEntry(fragment) { $0.insert($1) }
     }
 
     mutating func remove(_ fragment: ParsedFragment) {
-        addedCount -= count(of: fragment)
+        dynamicRouteCount -= routeCount(of: fragment)
         countCertificateRequests(of: fragment, by: -1)
         forEachEntry(fragment) { $0.remove($1) }
     }
 
     /// Invalidates a fragment's routes after the index of one of its pools changed.
-    mutating func renumber(_ fragment: ParsedFragment) { forEachEntry(fragment) { $0.invalidate($1) } }
+    mutating func invalidateRoutes(_ fragment: ParsedFragment) { forEachEntry(fragment) { $0.invalidate($1) } }
 
     /// Calls `body` for each host of each of the fragment's routes on this listener.
     private mutating func forEachEntry(_ read: ParsedFragment, _ body: (inout RouteBucket, RouteBucket.Entry) -> Void) {
@@ -75,11 +75,11 @@ struct DynamicRoutes {
             {
                 let entry = RouteBucket.Entry(
                     parsed: read,
-                    claim: claim.hashValue,
+                    claimHash: claim.hashValue,
                     rank: isDynamicListener
                         ? RouteRank(claim, opened: route.match, of: read.fragment) : RouteRank(claim),
-                    route: Int32(number),
-                    host: Int32(host)
+                    routeIndex: Int32(number),
+                    hostIndex: Int32(host)
                 )
                 let index = RouteGroup.bucket(of: claim.host)
                 body(&buckets[index], entry)
@@ -97,7 +97,7 @@ struct DynamicRoutes {
     }
 
     /// A route counts once for all its exact hosts, and once for each wildcard.
-    private func count(of fragment: ParsedFragment) -> Int {
+    private func routeCount(of fragment: ParsedFragment) -> Int {
         fragment.content.routes.filter { $0.listener == listener }.reduce(0) { sum, added in
             let hosts = added.route.match.hosts
             let wildcards = hosts.count { RouteGroup.bucket(of: $0) == RouteGroup.wildcardBucket }
@@ -144,12 +144,12 @@ struct DynamicRoutes {
             let own = bucket == RouteGroup.wildcardBucket ? rest.prefix(1) : rest.prefix(while: first.hasSameRoute)
             rest = rest.dropFirst(own.count)
             let read = first.parsed
-            var route = read.renumbered(read.content.routes[Int(first.route)].route, by: poolIndex)
+            var route = read.renumbered(read.content.routes[Int(first.routeIndex)].route, by: poolIndex)
             let claims = RouteClaim.all(of: route.match, writtenPaths: read.fragment.originalPaths)
             var (free, reason) = ([Route.Host?](), String?.none)
             for entry in own {
-                let claim = claims[Int(entry.host)]
-                let other = rejection(of: claim, by: read, oldest: owners[entry.claim])
+                let claim = claims[Int(entry.hostIndex)]
+                let other = rejectionReason(of: claim, by: read, oldest: owners[entry.claimHash])
                 if other == nil { free.append(claim.host) } else { reason = reason ?? other }
             }
             if let reason {
@@ -174,15 +174,17 @@ struct DynamicRoutes {
     }
 
     /// The reason why a fragment may not claim a host and path; nil if it may.
-    private func rejection(of claim: RouteClaim, by fragment: ParsedFragment, oldest: ParsedFragment?) -> String? {
+    private func rejectionReason(of claim: RouteClaim, by fragment: ParsedFragment, oldest: ParsedFragment?) -> String?
+    {
         guard !isDynamicListener else { return nil }
         let owner =
-            isTaken(claim) ? "the node's own configuration" : oldest === fragment ? nil : oldest?.fragment.origin
+            isClaimedByStaticRoute(claim)
+            ? "the node's own configuration" : oldest === fragment ? nil : oldest?.fragment.origin
         return owner.map { "\(claim.text) already belongs to \($0); change one of them" }
     }
 
     /// Whether a static route claims this host and path; a route for a whole host claims all its paths.
-    private func isTaken(_ claim: RouteClaim) -> Bool {
+    private func isClaimedByStaticRoute(_ claim: RouteClaim) -> Bool {
         guard !staticClaims.isEmpty else { return false }
         let whole = RouteClaim(host: claim.host, regex: claim.regex, path: nil)
         return [claim, whole, RouteClaim(host: nil, path: claim.path)].contains(where: staticClaims.contains)

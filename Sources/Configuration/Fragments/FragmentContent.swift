@@ -16,7 +16,7 @@ struct FragmentContent: Sendable {
     private static let maxDiagnostics = 20
 
     /// The access settings that dynamic routes inherit, by listener name.
-    typealias OpenListeners = [String: AccessSettings]
+    typealias AccessByListener = [String: AccessSettings]
 
     /// Parses a fragment and collects its errors.
     ///
@@ -30,7 +30,7 @@ struct FragmentContent: Sendable {
     ///   - checkFile: Returns the problems with a password hash.
     init(
         _ fragment: ConfigurationFragment,
-        for listeners: OpenListeners,
+        for listeners: AccessByListener,
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem]
     ) {
@@ -42,11 +42,11 @@ struct FragmentContent: Sendable {
         if tree.value != .mapping([]), let section = Section(root, keys: ["pools", "listeners"]) {
             let named = section.field("pools")?.namedEntries("pools", limit: Configuration.poolLimit) ?? []
             pools = named.map { entry in
-                var pool = Pool.read(entry, of: fragment.scope, supplied: fragment.backendLists[entry.name])
+                var pool = Pool.read(entry, of: fragment.poolNameSuffix, supplied: fragment.backendLists[entry.name])
                 guard let trust = fragment.backendTrust[entry.name] else { return pool }
                 report.deferCheck(file: .suppliedTrust(trust), at: entry.field)
                 pool.tls?.supplied = trust
-                pool.tls?.verifyDepth = trust.depth
+                pool.tls?.verifyDepth = trust.verifyDepth
                 return pool
             }
             let names = PoolNames(forFragment: named.map(\.name), first: Self.firstPoolIndex)
@@ -54,7 +54,7 @@ struct FragmentContent: Sendable {
                 read += readListener(entry, pools: names, listeners: listeners, of: fragment)
             }
         }
-        report.check(regex: checkRegex, file: checkFile)
+        report.runDeferredChecks(regex: checkRegex, file: checkFile)
         let errors = report.finish()?.errors ?? []
         diagnostics = (errors + report.warnings).prefix(Self.maxDiagnostics).map { error in
             FragmentError(origin: fragment.origin, path: error.path, message: error.message, isWarning: error.isWarning)
@@ -84,12 +84,12 @@ struct FragmentContent: Sendable {
     private mutating func readListener(
         _ entry: NamedConfigurationValue,
         pools: PoolNames,
-        listeners: OpenListeners,
+        listeners: AccessByListener,
         of fragment: ConfigurationFragment
     ) -> [(listener: String, route: Route, path: String)] {
         guard let access = listeners[entry.name] else {
             let open = listeners.keys.sorted().joined(separator: ", ")
-            entry.failName("this listener accepts no routes from this source; use one of: \(open)")
+            entry.failAtKey("this listener accepts no routes from this source; use one of: \(open)")
             return []
         }
         if fragment.isOperatorOwned {

@@ -4,12 +4,12 @@
 package struct FragmentMerger {
     private var sources: [FragmentTable] = []
     /// The cache of parsed fragments, by origin.
-    private var parsed = ShardedTable<ParsedFragment>()
+    private var parsedByOrigin = ShardedTable<ParsedFragment>()
     /// The listener settings that the cached fragments were parsed with.
-    private var listeners: [FragmentSource: FragmentContent.OpenListeners] = [:]
+    private var inheritedAccessBySource: [FragmentSource: FragmentContent.AccessByListener] = [:]
     private var merged: MergedFragments?
-    private var recentRoutes = RecentValues<Route.Options>()
-    private var recentPools = RecentValues<Pool.Options>()
+    private var recentRoutes = RecentValueInterner<Route.Options>()
+    private var recentPools = RecentValueInterner<Pool.Options>()
     private let host: String?
 
     /// `host` prefixes containers' backend names across the cluster, since other hosts' engines assign the same
@@ -32,45 +32,49 @@ package struct FragmentMerger {
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] }
     ) -> (configuration: Configuration, faults: [FragmentError]) {
-        var listeners: [FragmentSource: FragmentContent.OpenListeners] = [:]
+        var listeners: [FragmentSource: FragmentContent.AccessByListener] = [:]
         for source in FragmentSource.allCases {
             for listener in file.listeners(of: source) {
                 listeners[source, default: [:]][listener.name] = listener.access
             }
         }
-        if listeners != self.listeners || sources.count != self.sources.count {
-            (parsed, merged, self.sources) = (ShardedTable(), nil, sources.map { _ in FragmentTable() })
+        if listeners != self.inheritedAccessBySource || sources.count != self.sources.count {
+            (parsedByOrigin, merged, self.sources) = (ShardedTable(), nil, sources.map { _ in FragmentTable() })
         }
         var (removed, inserted) = ([ParsedFragment](), [ParsedFragment]())
         for (present, former) in zip(sources, self.sources) {
             for origin in present.names(differingFrom: former) {
-                if let old = parsed[origin] { removed.append(old) }
-                parsed[origin] = nil
+                if let old = parsedByOrigin[origin] { removed.append(old) }
+                parsedByOrigin[origin] = nil
                 guard let fragment = present[origin], let own = listeners[fragment.source] else { continue }
                 let open =
                     fragment.listenerTemplates.isEmpty ? own : fragment.listenerTemplates.compactMapValues { own[$0] }
                 inserted.append(
-                    read(
+                    makeParsedFragment(
                         fragment,
                         as: FragmentContent(fragment, for: open, checkRegex: checkRegex, checkFile: checkFile)
                     )
                 )
-                parsed[origin] = inserted.last
+                parsedByOrigin[origin] = inserted.last
             }
         }
-        (self.sources, self.listeners) = (sources, listeners)
-        let kept = merged.take().flatMap { $0.file == file ? $0.replacing(removed, by: inserted, among: parsed) : nil }
-        let whole = kept ?? MergedFragments(parsed, to: file)
+        (self.sources, self.inheritedAccessBySource) = (sources, listeners)
+        let kept = merged.take().flatMap {
+            $0.staticConfiguration == file ? $0.replacing(removed, by: inserted, among: parsedByOrigin) : nil
+        }
+        let whole = kept ?? MergedFragments(parsedByOrigin, to: file)
         merged = whole
         return (whole.configuration, whole.diagnostics)
     }
 
     /// Interns the options of routes and pools, and records each pool's origin.
-    private mutating func read(_ fragment: ConfigurationFragment, as content: FragmentContent) -> ParsedFragment {
+    private mutating func makeParsedFragment(_ fragment: ConfigurationFragment, as content: FragmentContent)
+        -> ParsedFragment
+    {
         var content = content
-        for index in content.routes.indices { recentRoutes.share(&content.routes[index].route.options) }
+        for index in content.routes.indices { recentRoutes.intern(&content.routes[index].route.options) }
         for index in content.pools.indices {
-            recentPools.share(&content.pools[index].options)
+            recentPools.intern(&content.pools[index].options)
             content.pools[index].origin = fragment.origin
             guard let host, fragment.source == .docker else { continue }
             for backendIndex in content.pools[index].backends.indices {

@@ -8,7 +8,7 @@ extension FragmentSource {
     }
 
     /// The sources that add routes to each listener; determined before the listeners are parsed.
-    static func openListeners(in file: Section) -> [String: Set<FragmentSource>] {
+    static func sourcesByListener(in file: Section) -> [String: Set<FragmentSource>] {
         let all = file.field("listeners")?.mappingKeys ?? []
         var open: [String: Set<FragmentSource>] = [:]
         for source in allCases {

@@ -39,7 +39,7 @@ package struct KubernetesSource: Sendable, Equatable {
     package init(listeners: [String]) { self.listeners = listeners }
 
     /// Whether a host matches ``externalHosts``.
-    package func allows(_ host: String) -> Bool {
+    package func allowsExternalHost(_ host: String) -> Bool {
         externalHosts.contains { pattern in
             switch pattern {
             case .exact(let name): name == host

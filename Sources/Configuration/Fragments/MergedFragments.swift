@@ -6,27 +6,27 @@ struct MergedFragments {
     /// The maximum number of pools per node, static and dynamic.
     private static let poolLimit = 16_384
 
-    let file: Configuration
+    let staticConfiguration: Configuration
     private(set) var configuration: Configuration
     private(set) var diagnostics: [FragmentError] = []
-    private var routes: [Int: DynamicRoutes] = [:]
+    private var routesByListenerIndex: [Int: DynamicRoutes] = [:]
     /// Keyed by pool name.
     private var poolIndices = ShardedTable<Int>()
     /// The fragments with diagnostics and those with certificates, keyed by origin.
-    private var withDiagnostics = ShardedTable<ParsedFragment>()
-    private var withCertificates = ShardedTable<ParsedFragment>()
+    private var fragmentsWithDiagnostics = ShardedTable<ParsedFragment>()
+    private var fragmentsWithCertificates = ShardedTable<ParsedFragment>()
     /// The errors of fragments that were rejected entirely.
     private var rejections: [SortableFragmentError] = []
     /// Warnings about hosts that get no ACME certificate, keyed by listener index.
     private var tlsWarnings: [Int: FragmentError] = [:]
 
     /// Merges all fragments from scratch.
-    init(_ fragments: ShardedTable<ParsedFragment>, to file: Configuration) {
-        (self.file, configuration) = (file, file)
+    init(_ fragments: ShardedTable<ParsedFragment>, to staticConfiguration: Configuration) {
+        (self.staticConfiguration, configuration) = (staticConfiguration, staticConfiguration)
         let all = Self.sortedByAge(fragments)
-        let open = Set(FragmentSource.allCases.flatMap(file.listeners(of:)).map(\.name))
-        for (index, listener) in file.listeners.enumerated() where open.contains(listener.name) {
-            routes[index] = DynamicRoutes(to: listener, isDynamicListener: false)
+        let open = Set(FragmentSource.allCases.flatMap(staticConfiguration.listeners(of:)).map(\.name))
+        for (index, listener) in staticConfiguration.listeners.enumerated() where open.contains(listener.name) {
+            routesByListenerIndex[index] = DynamicRoutes(to: listener, isDynamicListener: false)
             for proxies in all.compactMap({ $0.content.downstreamProxies[listener.name] }) {
                 configuration.listeners[index].acceptProxy += proxies.acceptProxy
                 configuration.listeners[index].trustedProxies += proxies.trustedProxies
@@ -37,10 +37,10 @@ struct MergedFragments {
         for opened in all.flatMap(\.fragment.dynamicListeners).sorted(by: { $0.port < $1.port }) {
             guard let model = models.first(where: { $0.name == opened.template }) else { continue }
             let listener = opened.makeListener(like: model)
-            routes[configuration.listeners.count] = DynamicRoutes(to: listener, isDynamicListener: true)
+            routesByListenerIndex[configuration.listeners.count] = DynamicRoutes(to: listener, isDynamicListener: true)
             configuration.listeners.append(listener)
         }
-        for (index, pool) in file.pools.enumerated() { poolIndices[pool.name] = index }
+        for (index, pool) in staticConfiguration.pools.enumerated() { poolIndices[pool.name] = index }
         replace([], by: all, among: fragments)
     }
 
@@ -73,14 +73,14 @@ struct MergedFragments {
     ) {
         var freed: [String: Int] = [:]
         for old in removed {
-            for index in Array(routes.keys) { routes[index]?.remove(old) }
+            for index in Array(routesByListenerIndex.keys) { routesByListenerIndex[index]?.remove(old) }
             for pool in old.content.pools { (freed[pool.name], poolIndices[pool.name]) = (poolIndices[pool.name], nil) }
-            (withDiagnostics[old.fragment.origin], withCertificates[old.fragment.origin]) = (nil, nil)
+            (fragmentsWithDiagnostics[old.fragment.origin], fragmentsWithCertificates[old.fragment.origin]) = (nil, nil)
         }
         for new in inserted {
-            if !new.content.diagnostics.isEmpty { withDiagnostics[new.fragment.origin] = new }
-            if new.hasCertificates { withCertificates[new.fragment.origin] = new }
-            if let reason = rejection(of: new, poolCount: configuration.pools.count - freed.count) {
+            if !new.content.diagnostics.isEmpty { fragmentsWithDiagnostics[new.fragment.origin] = new }
+            if new.hasCertificates { fragmentsWithCertificates[new.fragment.origin] = new }
+            if let reason = rejectionReason(of: new, poolCount: configuration.pools.count - freed.count) {
                 rejections.append(
                     SortableFragmentError(
                         FragmentError(origin: new.fragment.origin, path: "", message: reason),
@@ -89,7 +89,7 @@ struct MergedFragments {
                 )
                 continue
             }
-            for index in Array(routes.keys) { routes[index]?.add(new) }
+            for index in Array(routesByListenerIndex.keys) { routesByListenerIndex[index]?.add(new) }
             for pool in new.content.pools {
                 put(pool, at: freed.removeValue(forKey: pool.name) ?? configuration.pools.count)
             }
@@ -110,15 +110,15 @@ struct MergedFragments {
     }
 
     /// The reason to reject a whole fragment; nil if it is accepted.
-    private func rejection(of fragment: ParsedFragment, poolCount: Int) -> String? {
+    private func rejectionReason(of fragment: ParsedFragment, poolCount: Int) -> String? {
         if let pool = fragment.content.pools.first(where: { poolIndices[$0.name] != nil }) {
             return "the pool \(pool.name) is already defined elsewhere; rename one of them"
         }
         guard poolCount + fragment.content.pools.count <= Self.poolLimit else {
             return "is ignored: the node would exceed its limit of \(Self.poolLimit) pools"
         }
-        return routes.values.allSatisfy { $0.hasCapacity(for: fragment) }
-            ? nil : "is ignored: a listener would exceed its limit of \(DynamicRoutes.limit) routes"
+        return routesByListenerIndex.values.allSatisfy { $0.hasCapacity(for: fragment) }
+            ? nil : "is ignored: a listener would exceed its limit of \(DynamicRoutes.maxRoutes) routes"
     }
 
     // MARK: Pools
@@ -136,7 +136,9 @@ struct MergedFragments {
                 let pool = configuration.pools[last]
                 put(pool, at: gap)
                 if let owner = pool.origin.flatMap({ fragments[$0] }) {
-                    for index in Array(routes.keys) { routes[index]?.renumber(owner) }
+                    for index in Array(routesByListenerIndex.keys) {
+                        routesByListenerIndex[index]?.invalidateRoutes(owner)
+                    }
                 }
             }
             configuration.pools.truncate(to: last)
@@ -149,12 +151,12 @@ struct MergedFragments {
     private mutating func updateRoutes() -> Bool {
         var diagnosticsChanged = false
         let poolIndices = poolIndices
-        for index in Array(routes.keys) {
-            let differ = routes[index]?.update { name in
+        for index in Array(routesByListenerIndex.keys) {
+            let differ = routesByListenerIndex[index]?.update { name in
                 guard let index = poolIndices[name] else { preconditionFailure("a route's pool was not added") }
                 return index
             }
-            configuration.listeners[index].dynamicRoutes = routes[index]?.groups ?? []
+            configuration.listeners[index].dynamicRoutes = routesByListenerIndex[index]?.groups ?? []
             if differ?.refusals == true { diagnosticsChanged = true }
             guard differ?.orderedHosts == true else { continue }
             let hosts = configuration.listeners[index].dynamicRoutes.flatMap(\.acmeHosts).sorted()
@@ -170,7 +172,7 @@ struct MergedFragments {
     /// Passes certificates to the listeners; one that several objects reference is stored once with all their hosts.
     private mutating func supplyCertificates() {
         var (certificates, indices) = ([SuppliedCertificate](), [String: Int]())
-        for certificate in Self.sortedByAge(withCertificates).flatMap(\.content.certificates) {
+        for certificate in Self.sortedByAge(fragmentsWithCertificates).flatMap(\.content.certificates) {
             if let index = indices[certificate.name] {
                 certificates[index].hosts += certificate.hosts
             } else {
@@ -178,8 +180,8 @@ struct MergedFragments {
                 certificates.append(certificate)
             }
         }
-        for index in file.listeners.indices
-        where file.kubernetes?.listeners.contains(file.listeners[index].name) == true {
+        for index in staticConfiguration.listeners.indices
+        where staticConfiguration.kubernetes?.listeners.contains(staticConfiguration.listeners[index].name) == true {
             configuration.listeners[index].tls?.supplied = certificates
         }
     }
@@ -196,7 +198,9 @@ struct MergedFragments {
         let ofRoutes = configuration.listeners.flatMap { $0.dynamicRoutes.flatMap(\.rejections) }.filter {
             seen.insert($0.diagnostic).inserted
         }
-        diagnostics = (Self.diagnostics(of: withDiagnostics) + rejections + ofRoutes).sorted { $0.age < $1.age }.map(
+        diagnostics = (Self.diagnostics(of: fragmentsWithDiagnostics) + rejections + ofRoutes).sorted {
+            $0.age < $1.age
+        }.map(
             \.diagnostic
         )
         diagnostics += tlsWarnings.sorted { $0.key < $1.key }.map(\.value)

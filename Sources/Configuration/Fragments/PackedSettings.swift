@@ -21,13 +21,13 @@ struct PackedSettings: Sendable, Equatable {
     private mutating func write(_ setting: Setting) {
         switch setting {
         case .text(let text):
-            begin(.text, count: text.utf8.count)
+            writeHeader(.text, count: text.utf8.count)
             bytes += text.utf8
         case .list(let elements):
-            begin(.list, count: elements.count)
+            writeHeader(.list, count: elements.count)
             for element in elements { write(element) }
         case .mapping(let settings):
-            begin(.mapping, count: settings.entries.count)
+            writeHeader(.mapping, count: settings.entries.count)
             for entry in settings.entries {
                 write(.text(entry.key))
                 write(entry.value)
@@ -36,7 +36,7 @@ struct PackedSettings: Sendable, Equatable {
     }
 
     /// Writes the kind, then the length as a little-endian base-128 varint.
-    private mutating func begin(_ kind: Kind, count: Int) {
+    private mutating func writeHeader(_ kind: Kind, count: Int) {
         bytes.append(kind.rawValue)
         var rest = count
         while rest >= 0x80 {

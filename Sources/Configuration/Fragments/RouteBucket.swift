@@ -8,20 +8,20 @@ struct RouteBucket {
     struct Entry: Comparable {
         let parsed: ParsedFragment
         /// The hash of its ``RouteClaim``.
-        let claim: Int
+        let claimHash: Int
         let rank: RouteRank
         /// The route's index in the fragment; `hostIndex` is the host's index in the route.
-        let route: Int32
-        let host: Int32
+        let routeIndex: Int32
+        let hostIndex: Int32
 
         /// Orders by rank, then by the object's age, then by position within the object.
         static func < (one: Self, other: Self) -> Bool {
             guard one.rank == other.rank else { return one.rank < other.rank }
             guard one.parsed === other.parsed else { return one.parsed.fragment.age < other.parsed.fragment.age }
-            return (one.route, one.host) < (other.route, other.host)
+            return (one.routeIndex, one.hostIndex) < (other.routeIndex, other.hostIndex)
         }
 
-        func hasSameRoute(as other: Self) -> Bool { parsed === other.parsed && route == other.route }
+        func hasSameRoute(as other: Self) -> Bool { parsed === other.parsed && routeIndex == other.routeIndex }
     }
 
     private struct List {
@@ -43,7 +43,7 @@ struct RouteBucket {
     mutating func insert(_ entry: Entry) {
         guard !lists.isEmpty else { return lists = [List(entries: [entry])] }
         invalidateConflicting(of: entry)
-        let index = list(of: entry)
+        let index = listIndex(of: entry)
         lists[index].group = nil
         lists[index].entries.insert(entry, at: lists[index].entries.partitionPoint { entry < $0 })
         let entries = lists[index].entries
@@ -59,13 +59,13 @@ struct RouteBucket {
     /// Removes an entry, which must be present.
     mutating func remove(_ entry: Entry) {
         invalidateConflicting(of: entry)
-        let index = list(of: entry)
+        let index = listIndex(of: entry)
         lists[index].entries.remove(at: lists[index].entries.partitionPoint { entry <= $0 })
         if lists[index].entries.isEmpty { lists.remove(at: index) } else { lists[index].group = nil }
     }
 
     /// Marks the entry's group for rebuilding.
-    mutating func invalidate(_ entry: Entry) { lists[list(of: entry)].group = nil }
+    mutating func invalidate(_ entry: Entry) { lists[listIndex(of: entry)].group = nil }
 
     mutating func invalidateAll() {
         for index in lists.indices { lists[index].group = nil }
@@ -77,23 +77,25 @@ struct RouteBucket {
     mutating func update(_ make: (_ entries: [Entry], _ owners: [Int: ParsedFragment]) -> RouteGroup) {
         mergeShortLists()
         let outdated = lists.indices.filter { lists[$0].group == nil }
-        var open = Set(outdated.flatMap { lists[$0].entries.map(\.claim) })
+        var open = Set(outdated.flatMap { lists[$0].entries.map(\.claimHash) })
         var owners: [Int: ParsedFragment] = [:]
         // Entries with one claim have one rank, so the oldest comes first.
         for list in lists where !open.isEmpty {
-            for entry in list.entries where open.remove(entry.claim) != nil { owners[entry.claim] = entry.parsed }
+            for entry in list.entries where open.remove(entry.claimHash) != nil {
+                owners[entry.claimHash] = entry.parsed
+            }
         }
         for index in outdated { lists[index].group = make(lists[index].entries, owners) }
         groups = lists.compactMap(\.group)
     }
 
     /// The index of the list that an entry belongs in.
-    private func list(of entry: Entry) -> Int { max(0, lists.partitionPoint { entry < $0.entries[0] } - 1) }
+    private func listIndex(of entry: Entry) -> Int { max(0, lists.partitionPoint { entry < $0.entries[0] } - 1) }
 
     /// Invalidates groups with the same claim, whose owner may change.
     private mutating func invalidateConflicting(of entry: Entry) {
         for index in lists.indices
-        where lists[index].group != nil && lists[index].entries.contains(where: { $0.claim == entry.claim }) {
+        where lists[index].group != nil && lists[index].entries.contains(where: { $0.claimHash == entry.claimHash }) {
             lists[index].group = nil
         }
     }

@@ -39,7 +39,7 @@ struct RouteRank: Comparable {
     /// Lower for longer paths.
     private var path: Int32
     /// Lower for more method, header and query conditions; 0 on static listeners.
-    private var conditions: Int32 = 0
+    private var conditionRank: Int32 = 0
 
     /// The rank on a static listener.
     init(_ claim: RouteClaim) {
@@ -71,11 +71,11 @@ struct RouteRank: Comparable {
         }
         // A route has at most 64 conditions of each kind.
         let weight = (match.methods.isEmpty ? 0 : 1 << 16) + match.headers.count << 8 + match.query.count
-        conditions = Int32(clamping: -weight)
+        conditionRank = Int32(clamping: -weight)
     }
 
     static func < (one: Self, other: Self) -> Bool {
-        (one.host, one.path, one.conditions) < (other.host, other.path, other.conditions)
+        (one.host, one.path, one.conditionRank) < (other.host, other.path, other.conditionRank)
     }
 }
 

@@ -21,7 +21,7 @@ package struct Container: Sendable, Equatable {
     /// Whether the container is running and passes its health check, if it has one.
     package var isReady: Bool
     /// The creation time in Unix seconds.
-    package var created: Int
+    package var creationTime: Int
 
     package init(
         name: String,
@@ -29,14 +29,14 @@ package struct Container: Sendable, Equatable {
         networks: [Network],
         ports: [Int],
         isReady: Bool,
-        created: Int
+        creationTime: Int
     ) {
         self.name = name
         self.labels = labels
         self.networks = networks
         self.ports = ports
         self.isReady = isReady
-        self.created = created
+        self.creationTime = creationTime
     }
 }
 

@@ -13,7 +13,7 @@ struct ContainerGroup {
     }
 
     /// The name of the group's default pool.
-    var pool: String {
+    var defaultPoolName: String {
         guard let service = containers[0].service else { return "container" }
         let name = NameSyntax.sanitizedName(service.name, length: 32)
         return NameSyntax.isName(name) ? name : "service"
@@ -21,12 +21,12 @@ struct ContainerGroup {
 
     /// Groups the enabled containers by Compose service, then merges groups with identical routes.
     static func groups(of containers: [Container]) -> [Self] {
-        let labelled = containers.filter(\.isEnabled).sorted { ($0.created, $0.name) < ($1.created, $1.name) }
+        let labelled = containers.filter(\.isEnabled).sorted { ($0.creationTime, $0.name) < ($1.creationTime, $1.name) }
         let services = joined(labelled.map { [$0] }) { group in
             group[0].service.map { "\($0.project)/\($0.name)" }
         }
         return joined(services) { $0[$0.count - 1].routingFingerprint }.map { group in
-            Self(containers: group.sorted { ($0.created, $0.name) < ($1.created, $1.name) })
+            Self(containers: group.sorted { ($0.creationTime, $0.name) < ($1.creationTime, $1.name) })
         }
     }
 

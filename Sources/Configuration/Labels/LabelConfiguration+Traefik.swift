@@ -10,7 +10,7 @@ extension LabelConfiguration {
     ///   - labels: The labels of one container.
     ///   - middlewares: The middlewares of all containers.
     ///   - listeners: The listeners that accept container routes.
-    init(traefik labels: TraefikLabels, middlewares: TraefikLabels.Objects, listeners: [String]) {
+    init(traefik labels: TraefikLabels, middlewares: TraefikLabels.OptionsByName, listeners: [String]) {
         for label in labels.nonHTTPLabels {
             reportIgnored(label, "is for a protocol other than HTTP; add a listener for it to the configuration file")
         }
@@ -48,7 +48,7 @@ extension LabelConfiguration {
     }
 
     /// Maps a router's entry points to listeners; reports an error and returns nil if the default could widen access.
-    mutating func dispatchers(_ option: TraefikLabels.Option, among listeners: [String]) -> [String]? {
+    mutating func listenerNames(_ option: TraefikLabels.Option, among listeners: [String]) -> [String]? {
         let names = option.value.commaSeparatedValues
         let known = names.filter(listeners.contains)
         if !known.isEmpty || names.allSatisfy({ Self.conventionalEntryPoints.contains($0.lowercased()) }) {

@@ -42,7 +42,7 @@ struct LabelRoute {
     /// Whether the match could not be parsed.
     var hasInvalidMatch = false
     /// The `PathPrefix` that its `path_regex` stands for, which determines its rank among other routes.
-    var stringPrefix: String?
+    var traefikPathPrefix: String?
 
     /// Keys that can be dropped without weakening access control.
     private static let harmlessKeys = Set(Route.actionKeys + ResponseSettings.keys + ["cors", "request_id"])
@@ -84,5 +84,5 @@ struct LabelPool {
     var port: Int?
     var portLabel = ""
     /// The other Compose service or container that provides the backends, if any.
-    var owner: String?
+    var backendServiceName: String?
 }

@@ -25,7 +25,7 @@ struct LabelFragmentBuilder {
     init(
         of group: ContainerGroup,
         among containers: [Container],
-        _ middlewares: TraefikLabels.Objects,
+        _ middlewares: TraefikLabels.OptionsByName,
         reader: LabelReader
     ) {
         (self.group, self.containers, self.reader) = (group, containers, reader)
@@ -65,9 +65,9 @@ struct LabelFragmentBuilder {
 
     /// Returns the fragment, or nil if nothing can be served.
     mutating func build() -> ConfigurationFragment? {
-        namePools()
+        assignPoolNames()
         let pools = readPools()
-        site.routes = site.routes.map { checked($0, pools) }
+        site.routes = site.routes.map { validated($0, pools) }
         // A dropped route's requests would fall through to an unrestricted route of the same containers.
         if site.routes.contains(where: { $0.hasInvalidMatch && $0.restrictsAccess }) { site.blockAllRoutes() }
         isFullyServed =
@@ -81,12 +81,12 @@ struct LabelFragmentBuilder {
         var lists: [(listener: String, routes: [Setting])] = []
         var used: Set<String> = []
         for route in routes {
-            let isReady = Self.poolPaths.allSatisfy { path in
+            let isReady = Self.poolKeyPaths.allSatisfy { path in
                 route.keys.settings[path].flatMap(\.text).map { pools[$0] != nil } ?? true
             }
             if route.isBlocked || !isReady, route.keys.settings["match"] == nil { continue }
             let keys = route.isBlocked || !isReady ? route.unavailableRoute.keys : route.keys
-            used.formUnion(Self.poolPaths.compactMap { keys.settings[$0]?.text })
+            used.formUnion(Self.poolKeyPaths.compactMap { keys.settings[$0]?.text })
             for listener in route.listeners.isEmpty ? Array(reader.listeners.prefix(1)) : route.listeners {
                 guard reader.listeners.contains(listener) else {
                     isFullyServed = false
@@ -109,11 +109,11 @@ struct LabelFragmentBuilder {
         for list in lists { whole.set(["listeners", list.listener, "routes"], .list(list.routes)) }
         var fragment = ConfigurationFragment(
             origin: group.origin,
-            created: group.containers[0].created,
+            creationTime: group.containers[0].creationTime,
             tree: whole.tree
         )
         for route in routes {
-            guard let prefix = route.stringPrefix, let regex = route.keys.settings["match.path_regex"]?.text else {
+            guard let prefix = route.traefikPathPrefix, let regex = route.keys.settings["match.path_regex"]?.text else {
                 continue
             }
             fragment.originalPaths[regex] = prefix
@@ -124,33 +124,35 @@ struct LabelFragmentBuilder {
     // MARK: Pools
 
     /// Keys of a route that name a pool.
-    private static let poolPaths = [["pool"], ["forward_auth", "pool"], ["mirror", "pool"]]
+    private static let poolKeyPaths = [["pool"], ["forward_auth", "pool"], ["mirror", "pool"]]
 
     /// Assigns final pool names to the routes; a pool that no label defines refers to another container.
-    private mutating func namePools() {
+    private mutating func assignPoolNames() {
         for index in site.routes.indices {
             let settings = site.routes[index].keys.settings
             if ["pool", "pools", "redirect", "respond"].allSatisfy({ settings[$0] == nil }) {
                 site.routes[index].keys.set(["pool"], "")
             }
-            for path in Self.poolPaths {
+            for path in Self.poolKeyPaths {
                 guard let name = site.routes[index].keys.settings[path]?.text else { continue }
                 let isKnown = site.pools.contains { $0.name == name }
                 let pool = site.poolIndex(name)
-                if !isKnown { site.pools[pool].owner = name }
+                if !isKnown { site.pools[pool].backendServiceName = name }
                 site.routes[index].keys.replace(path, .text(poolName(of: name)))
             }
         }
     }
 
     private func poolName(of pool: String) -> String {
-        pool.isEmpty ? group.pool : "\(group.pool)-\(NameSyntax.sanitizedName(pool, length: 30))"
+        pool.isEmpty ? group.defaultPoolName : "\(group.defaultPoolName)-\(NameSyntax.sanitizedName(pool, length: 30))"
     }
 
     /// The pools that have backends, by their names.
     private mutating func readPools() -> [String: LabelSettings] {
         var pools: [String: LabelSettings] = [:]
-        let wanted = Set(site.routes.flatMap { route in Self.poolPaths.compactMap { route.keys.settings[$0]?.text } })
+        let wanted = Set(
+            site.routes.flatMap { route in Self.poolKeyPaths.compactMap { route.keys.settings[$0]?.text } }
+        )
         for pool in site.pools {
             guard wanted.contains(poolName(of: pool.name)) else {
                 if let label = pool.keys.firstLabel {
@@ -162,8 +164,8 @@ struct LabelFragmentBuilder {
                 }
                 continue
             }
-            guard let owners = pool.owner.map({ self.owners(named: $0) }) ?? group else {
-                let owner = DiagnosticText.quoted(pool.owner ?? "")
+            guard let owners = pool.backendServiceName.map({ self.containerGroup(named: $0) }) ?? group else {
+                let owner = DiagnosticText.quoted(pool.backendServiceName ?? "")
                 reportIgnored(
                     pool.portLabel,
                     of: group.newest,
@@ -174,7 +176,7 @@ struct LabelFragmentBuilder {
             }
             var reports: [(container: Container, label: String, message: String)] = []
             // A container referenced by another one declares its own port.
-            let declaredPort = pool.owner.flatMap { _ in
+            let declaredPort = pool.backendServiceName.flatMap { _ in
                 owners.newest.labels["apus.pool.port"].flatMap(Quantity.integer)
             }
             var backends = owners.backends(port: pool.port ?? declaredPort, portLabel: portLabel(of: pool)) {
@@ -198,7 +200,7 @@ struct LabelFragmentBuilder {
 
     private mutating func readBackend(_ backend: LabelSettings) -> LabelSettings? {
         var backend = backend
-        let missing = check(&backend, at: "pools.backends") { _ = BackendListEntry.read($0) }
+        let missing = dropInvalidLabels(&backend, at: "pools.backends") { _ = BackendListEntry.read($0) }
         return isUsable(missing, among: BackendListEntry.keys) ? backend : nil
     }
 
@@ -206,7 +208,7 @@ struct LabelFragmentBuilder {
     {
         var keys = keys
         keys.set(["backends"], .list(backends.map { .mapping($0.settings) }))
-        let missing = check(&keys, at: "pools") {
+        let missing = dropInvalidLabels(&keys, at: "pools") {
             _ = Pool.read(NamedConfigurationValue(name: name, keyLocation: $0.location, field: $0))
         }
         return isUsable(missing, among: Pool.keys) ? keys : nil
@@ -224,14 +226,14 @@ struct LabelFragmentBuilder {
     /// The label that sets a pool's port.
     private func portLabel(of pool: LabelPool) -> String {
         if !pool.portLabel.isEmpty { return pool.portLabel }
-        if pool.owner != nil { return "apus.pool.port" }
-        let name = pool.name.isEmpty ? group.pool : pool.name
+        if pool.backendServiceName != nil { return "apus.pool.port" }
+        let name = pool.name.isEmpty ? group.defaultPoolName : pool.name
         if !group.newest.hasApusLabels { return "traefik.http.services.\(name).loadbalancer.server.port" }
         return pool.name.isEmpty ? "apus.pool.port" : "apus.pools.\(pool.name).port"
     }
 
     /// Finds containers by Compose service name, preferring the same project, or else by container name.
-    private func owners(named name: String) -> ContainerGroup? {
+    private func containerGroup(named name: String) -> ContainerGroup? {
         let services = containers.filter { $0.service?.name == name && !$0.isOneOff }
         let project = group.newest.service?.project
         let near = services.filter { $0.service?.project == project }
@@ -243,7 +245,7 @@ struct LabelFragmentBuilder {
 
     // MARK: Checks
 
-    private mutating func checked(_ route: LabelRoute, _ pools: [String: LabelSettings]) -> LabelRoute {
+    private mutating func validated(_ route: LabelRoute, _ pools: [String: LabelSettings]) -> LabelRoute {
         var route = route
         // An unavailable mirror pool must not disable the route.
         if let copies = route.keys.settings["mirror.pool"]?.text, pools[copies] == nil {
@@ -254,10 +256,10 @@ struct LabelFragmentBuilder {
             first: FragmentContent.firstPoolIndex
         )
         func read(_ field: ConfigurationValue) { _ = Route.read(field, pools: names, access: AccessSettings()) }
-        route.handleDroppedKeys(check(&route.keys, at: "listeners.routes", by: read))
+        route.handleDroppedKeys(dropInvalidLabels(&route.keys, at: "listeners.routes", by: read))
         if route.isBlocked {
             var rejection = route.unavailableRoute.keys
-            if !check(&rejection, at: "listeners.routes", by: read).isEmpty { route.hasInvalidMatch = true }
+            if !dropInvalidLabels(&rejection, at: "listeners.routes", by: read).isEmpty { route.hasInvalidMatch = true }
         }
         // Without a match, the 503 route would capture the requests of all other sites.
         if route.isBlocked, route.keys.settings["match"] == nil { route.hasInvalidMatch = true }
@@ -267,7 +269,7 @@ struct LabelFragmentBuilder {
     /// Removes and reports the labels that fail validation.
     ///
     /// - Returns: The paths of the removed keys; an empty path for an error that no single label caused.
-    private mutating func check(
+    private mutating func dropInvalidLabels(
         _ keys: inout LabelSettings,
         at schemaPath: String,
         by read: (ConfigurationValue) -> Void
@@ -287,7 +289,7 @@ struct LabelFragmentBuilder {
                     schemaPath: schemaPath
                 )
             )
-            report.check(regex: reader.checkRegex, file: reader.checkFile)
+            report.runDeferredChecks(regex: reader.checkRegex, file: reader.checkFile)
             guard let errors = report.finish()?.errors else { return missing }
             var labels: Set<String> = []
             for error in errors {

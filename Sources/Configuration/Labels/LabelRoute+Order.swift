@@ -26,12 +26,14 @@ extension LabelRoute {
         let others = other.keys.settings["match"]?.settings ?? Settings()
         guard restrictsAccess || keys.settings["respond"] != nil, !hasInvalidMatch,
             other.listeners.allSatisfy(listeners.contains),
-            own.entries.allSatisfy({ ["host", stringPrefix == nil ? "path_prefix" : "path_regex"].contains($0.key) })
+            own.entries.allSatisfy({
+                ["host", traefikPathPrefix == nil ? "path_prefix" : "path_regex"].contains($0.key)
+            })
         else { return other }
-        let path = (others["path_prefix"] ?? others["path"])?.text ?? other.stringPrefix ?? ""
-        if let stringPrefix, !path.hasPrefix(stringPrefix) { return other }
+        let path = (others["path_prefix"] ?? others["path"])?.text ?? other.traefikPathPrefix ?? ""
+        if let traefikPathPrefix, !path.hasPrefix(traefikPathPrefix) { return other }
         if let prefix = own["path_prefix"]?.text {
-            guard path == prefix && other.stringPrefix == nil || path.hasPrefix(prefix + "/") else { return other }
+            guard path == prefix && other.traefikPathPrefix == nil || path.hasPrefix(prefix + "/") else { return other }
         }
         guard let hosts = own["host"]?.elements else { return nil }
         // A route for all hosts always ranks after host-specific routes.

@@ -41,7 +41,7 @@ extension TraefikChain {
                 }
                 let (host, port) = (String(match.output.1), match.output.2.map(String.init) ?? "80")
                 let index = site.poolIndex("\(host)-\(port)")
-                site.pools[index].owner = host
+                site.pools[index].backendServiceName = host
                 site.setPort(port, of: index, by: option.label)
                 route.keys.set(["forward_auth", "pool"], .text(site.pools[index].name), by: option.label)
                 let path = match.output.3.map(String.init) ?? "/"

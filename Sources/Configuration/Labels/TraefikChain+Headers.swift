@@ -37,12 +37,12 @@ extension TraefikChain {
             } else if let name = key.suffix(after: "customresponseheaders.") {
                 set(name, to: option.value, in: "response_headers", option, &site)
             } else {
-                change(key, option, options, &site)
+                applyOtherHeaderOption(key, option, options, &site)
             }
         }
     }
 
-    private mutating func change(
+    private mutating func applyOtherHeaderOption(
         _ key: String,
         _ option: Option,
         _ options: [Option],

@@ -18,18 +18,18 @@ struct TraefikChain {
     var route: LabelRoute
     let match: Match
     /// The name of the rule label.
-    private let rule: String
+    private let ruleLabel: String
     /// Path prefixes removed before forwarding.
     private var strippedPrefixes: [(path: String, label: String)] = []
     /// The allowed networks and the label that lists them; nil allows all clients.
     var allowedClients: (networks: [String], label: String)?
 
-    init(route: LabelRoute, match: Match, rule: String) {
-        (self.route, self.match, self.rule) = (route, match, rule)
+    init(route: LabelRoute, match: Match, ruleLabel: String) {
+        (self.route, self.match, self.ruleLabel) = (route, match, ruleLabel)
     }
 
     /// Lowercases a name and removes the `@docker` provider suffix.
-    static func name(_ text: String) -> String {
+    static func normalizedName(_ text: String) -> String {
         let name = text.lowercased()
         return name.hasSuffix("@docker") ? String(name.dropLast("@docker".count)) : name
     }
@@ -38,10 +38,10 @@ struct TraefikChain {
     mutating func apply(
         _ names: String,
         by label: String,
-        _ all: TraefikLabels.Objects,
+        _ all: TraefikLabels.OptionsByName,
         _ site: inout LabelConfiguration
     ) {
-        for name in names.commaSeparatedValues.map(Self.name) {
+        for name in names.commaSeparatedValues.map(Self.normalizedName) {
             guard middlewareCount < Self.middlewareLimit else {
                 route.isBlocked = true
                 return site.reportIgnored(
@@ -126,7 +126,7 @@ struct TraefikChain {
 
     private func set(_ match: Match, of route: inout LabelRoute) {
         let settings = match.settings(replacesPrefix: false)
-        if !settings.isEmpty { route.keys.set(["match"], .mapping(settings), by: rule) }
+        if !settings.isEmpty { route.keys.set(["match"], .mapping(settings), by: ruleLabel) }
     }
 
     func routes(_ site: inout LabelConfiguration) -> [LabelRoute] {

@@ -16,11 +16,11 @@ struct TraefikLabels {
     }
 
     /// Options by lowercase object name.
-    typealias Objects = [String: [Option]]
+    typealias OptionsByName = [String: [Option]]
 
-    private(set) var routers: Objects = [:]
-    private(set) var services: Objects = [:]
-    private(set) var middlewares: Objects = [:]
+    private(set) var routers: OptionsByName = [:]
+    private(set) var services: OptionsByName = [:]
+    private(set) var middlewares: OptionsByName = [:]
     /// TCP and UDP labels.
     private(set) var nonHTTPLabels: [String] = []
 
@@ -42,8 +42,8 @@ struct TraefikLabels {
     /// The middlewares of all containers, which any router may use unless its own container defines the name.
     ///
     /// If names conflict, the older container wins.
-    static func middlewares(of containers: [Container]) -> Objects {
-        containers.sorted { $0.created < $1.created }.reduce(into: [:]) { all, container in
+    static func middlewares(of containers: [Container]) -> OptionsByName {
+        containers.sorted { $0.creationTime < $1.creationTime }.reduce(into: [:]) { all, container in
             all.merge(Self(container.labels).middlewares) { first, _ in first }
         }
     }

@@ -23,25 +23,25 @@ struct TraefikRouter {
     /// If any of the container's routers (`others`) sets TLS, those that do not are plaintext.
     func isPlaintext(among others: [Self]) -> Bool {
         guard !isSecure else { return false }
-        guard let dispatchers = option("entrypoints")?.value.commaSeparatedValues else {
+        guard let entryPoints = option("entrypoints")?.value.commaSeparatedValues else {
             return others.contains(where: \.isSecure)
         }
-        return dispatchers.allSatisfy { ["web", "http"].contains($0.lowercased()) }
+        return entryPoints.allSatisfy { ["web", "http"].contains($0.lowercased()) }
     }
 
     /// Returns the routes in order and reports errors to `site`.
     func routes(
-        _ middlewares: TraefikLabels.Objects,
+        _ middlewares: TraefikLabels.OptionsByName,
         listeners: [String],
         of site: inout LabelConfiguration
     ) -> [LabelRoute] {
         let rule = option("rule")
         var route = LabelRoute(name: name, listeners: Array(listeners.prefix(1)))
         if let option = option("entrypoints") {
-            guard let dispatchers = site.dispatchers(option, among: listeners) else { return [] }
-            if !dispatchers.isEmpty { route.listeners = dispatchers }
+            guard let entryPoints = site.listenerNames(option, among: listeners) else { return [] }
+            if !entryPoints.isEmpty { route.listeners = entryPoints }
         }
-        for option in options { check(option, &route, &site) }
+        for option in options { blockIfUnsupported(option, &route, &site) }
         if let rule { choosePool(for: &route, rule, &site) }
         var expression = ConditionExpression.constant(false)
         let matches: [Match]
@@ -49,13 +49,13 @@ struct TraefikRouter {
             expression = try Self.expression(of: rule, named: name)
             matches = try Self.matches(of: expression)
         } catch {
-            site.reportIgnored(rule?.label ?? "", error.text)
+            site.reportIgnored(rule?.label ?? "", error.message)
             route.hasInvalidMatch = true
             matches = [Match()]
         }
         var restrictsAccess = false
         func expand(_ match: Match, _ site: inout LabelConfiguration) -> [LabelRoute] {
-            var chain = TraefikChain(route: route, match: match, rule: rule?.label ?? "")
+            var chain = TraefikChain(route: route, match: match, ruleLabel: rule?.label ?? "")
             if let option = option("middlewares") { chain.apply(option.value, by: option.label, middlewares, &site) }
             if chain.route.restrictsAccess || chain.allowedClients != nil { restrictsAccess = true }
             let routes = chain.routes(&site)
@@ -67,7 +67,7 @@ struct TraefikRouter {
         var unreported = site
         for (match, prefix) in Self.stringPrefixMatches(of: expression, beyond: matches) {
             for var route in expand(match, &unreported) {
-                route.stringPrefix = prefix
+                route.traefikPathPrefix = prefix
                 routes.append(route)
             }
         }
@@ -91,7 +91,7 @@ struct TraefikRouter {
         // A prefix that is combined with another path condition has become part of a regex.
         guard matches.contains(where: { if case .regex = $0.path { true } else { false } }) else { return found }
         let known = matches + found.map(\.0)
-        let exact = MatchBuilder(rejects: true, negatesWithRegex: true).matches(rule) ?? []
+        let exact = MatchBuilder(rejectsRequests: true, negatesWithRegex: true).matches(rule) ?? []
         return found + exact.filter { !known.contains($0) }.map { ($0, nil) }
     }
 
@@ -100,7 +100,7 @@ struct TraefikRouter {
     {
         guard let rule else {
             throw TraefikRule.ParseError(
-                text:
+                message:
                     "the router \(DiagnosticText.quoted(name)) has no rule; add traefik.http.routers.\(DiagnosticText.sanitized(name)).rule"
             )
         }
@@ -110,13 +110,13 @@ struct TraefikRouter {
     private static func matches(of expression: ConditionExpression) throws(TraefikRule.ParseError) -> [Match] {
         guard let matches = MatchBuilder(negatesWithRegex: true).matches(expression), !matches.isEmpty else {
             throw TraefikRule.ParseError(
-                text: "cannot be converted to a route match; simplify it, or split it into several routers"
+                message: "cannot be converted to a route match; simplify it, or split it into several routers"
             )
         }
         return matches
     }
 
-    private func check(_ option: Option, _ route: inout LabelRoute, _ site: inout LabelConfiguration) {
+    private func blockIfUnsupported(_ option: Option, _ route: inout LabelRoute, _ site: inout LabelConfiguration) {
         switch option.kind {
         case "rule", "entrypoints", "middlewares", "service", "priority", "rulesyntax", "observability": break
         // TLS and certificates are configured on the listener.
@@ -145,7 +145,7 @@ struct TraefikRouter {
             )
             return
         }
-        let service = TraefikChain.name(written.value)
+        let service = TraefikChain.normalizedName(written.value)
         guard services.contains(service) else {
             route.isBlocked = true
             site.reportIgnored(

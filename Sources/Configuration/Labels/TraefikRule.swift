@@ -1,7 +1,7 @@
 /// Parses a Traefik router rule, such as ``Host(`shop.example.com`) && PathPrefix(`/api`)``.
 struct TraefikRule {
     struct ParseError: Error {
-        var text: String
+        var message: String
     }
 
     private static let maxDepth = 32
@@ -11,13 +11,13 @@ struct TraefikRule {
     private var depth = 0
 
     static func expression(of text: String) throws(ParseError) -> ConditionExpression {
-        guard text.utf8.count <= maxLength else { throw ParseError(text: "must be at most \(maxLength) bytes long") }
+        guard text.utf8.count <= maxLength else { throw ParseError(message: "must be at most \(maxLength) bytes long") }
         // Label files keep the quotes around values, and no rule begins with a quote.
         let isQuoted = text.count > 1 && text.first == text.last && ["\"", "'"].contains(text.first)
         var rule = Self(rest: isQuoted ? text.dropFirst().dropLast() : text[...])
-        let expression = try rule.alternatives()
+        let expression = try rule.parseDisjunction()
         guard rule.next == nil else {
-            throw ParseError(text: "has a syntax error at \(DiagnosticText.quoted(String(rule.rest)))")
+            throw ParseError(message: "has a syntax error at \(DiagnosticText.quoted(String(rule.rest)))")
         }
         return expression
     }
@@ -43,11 +43,11 @@ struct TraefikRule {
     private mutating func expect(_ token: String) throws(ParseError) {
         guard !skip(token) else { return }
         let place = rest.isEmpty ? "at its end" : "before \(DiagnosticText.quoted(String(rest)))"
-        throw ParseError(text: "lacks \(token) \(place)")
+        throw ParseError(message: "lacks \(token) \(place)")
     }
 
     /// Parses a string in backticks, or in double quotes with backslash escapes.
-    private mutating func argument() throws(ParseError) -> String {
+    private mutating func parseArgument() throws(ParseError) -> String {
         if let quote = next, quote == "`" || quote == "\"" {
             var text = ""
             rest = rest.dropFirst()
@@ -57,30 +57,30 @@ struct TraefikRule {
                 text.append(isEscape ? rest.removeFirst() : character)
             }
         }
-        throw ParseError(text: "must have its values in backticks, such as Host(`shop.example.com`)")
+        throw ParseError(message: "must have its values in backticks, such as Host(`shop.example.com`)")
     }
 
     // MARK: Conditions
 
-    private mutating func alternatives() throws(ParseError) -> ConditionExpression {
-        var parts = [try conjunction()]
-        while skip("||") { parts.append(try conjunction()) }
+    private mutating func parseDisjunction() throws(ParseError) -> ConditionExpression {
+        var parts = [try parseConjunction()]
+        while skip("||") { parts.append(try parseConjunction()) }
         return parts.count == 1 ? parts[0] : .any(parts)
     }
 
-    private mutating func conjunction() throws(ParseError) -> ConditionExpression {
-        var parts = [try operand()]
-        while skip("&&") { parts.append(try operand()) }
+    private mutating func parseConjunction() throws(ParseError) -> ConditionExpression {
+        var parts = [try parseOperand()]
+        while skip("&&") { parts.append(try parseOperand()) }
         return parts.count == 1 ? parts[0] : .all(parts)
     }
 
-    private mutating func operand() throws(ParseError) -> ConditionExpression {
+    private mutating func parseOperand() throws(ParseError) -> ConditionExpression {
         depth += 1
         defer { depth -= 1 }
-        guard depth <= Self.maxDepth else { throw ParseError(text: "is nested too deeply") }
-        if skip("!") { return .not(try operand()) }
+        guard depth <= Self.maxDepth else { throw ParseError(message: "is nested too deeply") }
+        if skip("!") { return .not(try parseOperand()) }
         if skip("(") {
-            let inner = try alternatives()
+            let inner = try parseDisjunction()
             try expect(")")
             return inner
         }
@@ -88,8 +88,8 @@ struct TraefikRule {
         let name = String(rest.prefix { $0.isLetter })
         rest = rest.dropFirst(name.count)
         try expect("(")
-        var values = [try argument()]
-        while skip(",") { values.append(try argument()) }
+        var values = [try parseArgument()]
+        while skip(",") { values.append(try parseArgument()) }
         try expect(")")
         return try Self.condition(name, values)
     }
@@ -101,13 +101,13 @@ struct TraefikRule {
         {
             // Older Traefik versions use a single `name=value` argument.
             let parts = values.count == 1 ? values[0].split(separator: "=", maxSplits: 1).map(String.init) : values
-            guard parts.count == 2 else { throw ParseError(text: "\(name) needs a name and a value") }
+            guard parts.count == 2 else { throw ParseError(message: "\(name) needs a name and a value") }
             return .condition(subject(parts[0]), [Pattern(kind: kind, text: parts[1])])
         }
         switch name.lowercased() {
         case "host", "hostheader":
             if let url = values.first(where: { $0.contains("/") }) {
-                throw ParseError(text: "must have a host without scheme and path, got \(DiagnosticText.quoted(url))")
+                throw ParseError(message: "must have a host without scheme and path, got \(DiagnosticText.quoted(url))")
             }
             return .condition(.host, values.map { .exact($0) })
         case "hostregexp":
@@ -129,7 +129,7 @@ struct TraefikRule {
         case "headerregexp", "headersregexp": return try named(Condition.Subject.header, .regexSearch)
         case "query": return try named(Condition.Subject.query, .exact)
         case "queryregexp": return try named(Condition.Subject.query, .regexSearch)
-        default: throw ParseError(text: "has the unknown matcher \(DiagnosticText.quoted(name))")
+        default: throw ParseError(message: "has the unknown matcher \(DiagnosticText.quoted(name))")
         }
     }
 

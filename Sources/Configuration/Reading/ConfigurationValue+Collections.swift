@@ -5,7 +5,7 @@ struct NamedConfigurationValue {
     var field: ConfigurationValue
 
     /// Reports an error at the key.
-    func failName(_ message: String) {
+    func failAtKey(_ message: String) {
         field.report.add(message, path: field.path, at: keyLocation)
     }
 }

@@ -121,14 +121,17 @@ struct ConfigurationValue {
     /// One of the given keywords, ignoring case.
     func choice(of names: [String]) -> String? {
         guard let text = value.scalar else {
-            failExpecting(DiagnosticText.choice(names))
+            failExpecting(DiagnosticText.joinedWithOr(names))
             return nil
         }
         let lower = text.lowercased()
         if let name = names.first(where: { $0.lowercased() == lower }) { return name }
         if let truth = value.boolValue, names.contains("\(truth)") { return "\(truth)" }
         let near = value.isEmpty ? nil : report.nearest(to: text, among: names)
-        failExpecting(DiagnosticText.choice(names), remedy: near.map { "did you mean \(DiagnosticText.quoted($0))?" })
+        failExpecting(
+            DiagnosticText.joinedWithOr(names),
+            remedy: near.map { "did you mean \(DiagnosticText.quoted($0))?" }
+        )
         return nil
     }
 }

@@ -1,7 +1,7 @@
 /// Formats configuration text for error messages, on one line and truncated.
 enum DiagnosticText {
     /// The maximum number of characters shown.
-    private static let limit = 64
+    private static let maxDisplayLength = 64
 
     static func quoted(_ text: String) -> String {
         "\"\(sanitized(text))\""
@@ -10,7 +10,7 @@ enum DiagnosticText {
     /// Text without line breaks and control characters, cut to a sensible length.
     static func sanitized(_ text: String) -> String {
         var displayText = ""
-        for scalar in text.unicodeScalars.prefix(limit) {
+        for scalar in text.unicodeScalars.prefix(maxDisplayLength) {
             switch scalar.properties.generalCategory {
             case .control, .format, .lineSeparator, .paragraphSeparator, .surrogate, .unassigned, .privateUse:
                 displayText += codePoint(scalar)
@@ -20,7 +20,7 @@ enum DiagnosticText {
                 displayText.unicodeScalars.append(scalar)
             }
         }
-        return text.unicodeScalars.dropFirst(limit).isEmpty ? displayText : displayText + "..."
+        return text.unicodeScalars.dropFirst(maxDisplayLength).isEmpty ? displayText : displayText + "..."
     }
 
     /// Formats a scalar as a code point, such as `U+000A`.
@@ -35,13 +35,13 @@ enum DiagnosticText {
     }
 
     /// `["a", "b"]` for a text in which commas, semicolons or spaces separate several values; nil for one value.
-    static func list(in text: String) -> String? {
+    static func suggestedList(in text: String) -> String? {
         let parts = text.split { $0 == "," || $0 == ";" || $0.isWhitespace }
         return parts.count > 1 ? "[\(parts.prefix(3).map { self.quoted(String($0)) }.joined(separator: ", "))]" : nil
     }
 
     /// Joins names as `a, b or c`.
-    static func choice(_ names: [String]) -> String {
+    static func joinedWithOr(_ names: [String]) -> String {
         guard let last = names.last, names.count > 1 else { return names.first ?? "" }
         return names.dropLast().joined(separator: ", ") + " or " + last
     }

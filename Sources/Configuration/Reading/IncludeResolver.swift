@@ -15,14 +15,14 @@ struct IncludeResolver {
     /// Where each file was included, keyed by file identity.
     private var includeLocations: [String: SourceLocation] = [:]
     /// Files that remain to be read, the next one last.
-    private var pending: [PendingFile] = []
-    private var size = 0
+    private var pendingFiles: [PendingFile] = []
+    private var totalBytes = 0
     /// Whether every file could be read; otherwise, validation would report spurious missing entries.
     private var isComplete = true
     private var sections: [ConfigurationTree.Entry] = []
     /// The index of each section in `sections`; `entryLocations` has the location of each mergeable entry.
-    private var indices: [String: Int] = [:]
-    private var owners: [String: SourceLocation] = [:]
+    private var sectionIndices: [String: Int] = [:]
+    private var entryLocations: [String: SourceLocation] = [:]
 
     /// A file that is to be read, and the value that names it.
     private struct PendingFile {
@@ -45,18 +45,18 @@ struct IncludeResolver {
         // The caller reports a root that is not a mapping.
         guard case .mapping(let entries) = root.value else { return root }
         addSections(entries, of: path)
-        while let next = pending.popLast() { read(next) }
+        while let next = pendingFiles.popLast() { read(next) }
         if let shared {
-            report.begin(shared)
+            report.beginSharedFragment(shared)
             environment = SharedFragmentEnvironment(fragment: shared, host: environment)
-            let place = indices["rollout"].map { sections[$0].keyLocation } ?? root.location
-            pending = [
+            let place = sectionIndices["rollout"].map { sections[$0].keyLocation } ?? root.location
+            pendingFiles = [
                 PendingFile(
                     path: shared.name,
                     field: ConfigurationValue(value: .invalid, location: place, path: "rollout", report: report)
                 )
             ]
-            while let next = pending.popLast() { read(next) }
+            while let next = pendingFiles.popLast() { read(next) }
         }
         root.value = .mapping(sections)
         return isComplete ? root : nil
@@ -68,8 +68,8 @@ struct IncludeResolver {
             place.fileIndex = source
             report.add(message, at: place)
         }
-        size += bytes.count
-        guard size <= Configuration.fileSizeLimit else {
+        totalBytes += bytes.count
+        guard totalBytes <= Configuration.fileSizeLimit else {
             let remedy = "split the node's work or shorten the file"
             let what = source == 0 ? "" : " with all files before it"
             // An oversized file is only partly read, so its size is unknown.
@@ -133,16 +133,16 @@ struct IncludeResolver {
         // Keys with the `x-` prefix only hold YAML anchors.
         for entry in entries where !entry.key.hasPrefix("x-") && isAllowed(entry) {
             if entry.key == "include" {
-                pending += files(of: entry, in: Self.directory(of: path)).reversed()
-            } else if let index = indices[entry.key] {
+                pendingFiles += files(of: entry, in: Self.directory(of: path)).reversed()
+            } else if let index = sectionIndices[entry.key] {
                 merge(entry, with: index)
             } else {
-                indices[entry.key] = sections.count
+                sectionIndices[entry.key] = sections.count
                 sections.append(entry)
                 if Self.mergeableSections.union(Self.splitSections).contains(entry.key),
                     case .mapping(let named) = entry.tree.value
                 {
-                    for one in named { owners["\(entry.key).\(one.key)"] = one.keyLocation }
+                    for one in named { entryLocations["\(entry.key).\(one.key)"] = one.keyLocation }
                 }
             }
         }
@@ -179,11 +179,11 @@ struct IncludeResolver {
         var joined = present
         for one in more {
             let path = "\(entry.key).\(one.key)"
-            if let owner = owners[path] {
+            if let owner = entryLocations[path] {
                 let message = "is already defined at \(report.text(of: owner)); give it another name, or keep one"
                 report.add(message, path: DiagnosticText.path(entry.key, key: one.key), at: one.keyLocation)
             } else {
-                owners[path] = one.keyLocation
+                entryLocations[path] = one.keyLocation
                 joined.append(one)
             }
         }

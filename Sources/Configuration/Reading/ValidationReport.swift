@@ -29,9 +29,9 @@ final class ValidationReport {
     /// Referenced files for the caller to validate.
     private var files: [(file: ConfiguredFile, path: String, location: SourceLocation)] = []
     /// The map names that templates may use.
-    var maps: [String] = []
+    var mapNames: [String] = []
     /// The dynamic sources that add routes to each listener, by listener name.
-    var openListeners: [String: Set<FragmentSource>] = [:]
+    var sourcesByListener: [String: Set<FragmentSource>] = [:]
     /// The shared fragment, which owns all files from index `firstSource` on.
     private(set) var shared: (part: SharedFragment, firstSource: Int)?
     private var hintCount = 0
@@ -57,7 +57,7 @@ final class ValidationReport {
     }
 
     /// Attributes all files added from now on to a shared fragment.
-    func begin(_ fragment: SharedFragment) { shared = (fragment, sources.count) }
+    func beginSharedFragment(_ fragment: SharedFragment) { shared = (fragment, sources.count) }
 
     /// Stores a file's text, so that lines with errors can be searched for invisible characters.
     func setText(_ text: String, of source: Int) {
@@ -121,7 +121,7 @@ final class ValidationReport {
     }
 
     /// Validates the queued regexes and files with the callbacks passed to `Configuration.load`.
-    func check(regex checkRegex: (String) -> String?, file checkFile: (ConfiguredFile) -> [FileProblem]) {
+    func runDeferredChecks(regex checkRegex: (String) -> String?, file checkFile: (ConfiguredFile) -> [FileProblem]) {
         for regex in regexes {
             if let problem = checkRegex(regex.text) {
                 add(

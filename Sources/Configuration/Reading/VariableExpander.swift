@@ -73,7 +73,7 @@ struct VariableExpander {
             }
             return String(written.dropFirst(name.count + 1))
         }
-        try check(value, from: name)
+        try rejectRequestVariables(value, from: name)
         return value
     }
 
@@ -99,12 +99,12 @@ struct VariableExpander {
         // CRLF is a single `Character`.
         if text.last?.isNewline == true { text.removeLast() }
         guard !text.isEmpty else { throw ExpansionError(message: "\(shown) is empty; write the text into it") }
-        try check(text, from: shown)
+        try rejectRequestVariables(text, from: shown)
         return text
     }
 
     /// Rejects substituted text that looks like a request variable (`${name}`), since substitutions are literal.
-    private func check(_ text: String, from name: String) throws(ExpansionError) {
+    private func rejectRequestVariables(_ text: String, from name: String) throws(ExpansionError) {
         guard Template(text).hasVariables else { return }
         throw ExpansionError(
             message: "the text of \(name) contains ${}, which would be expanded as a request variable; remove it"

@@ -15,7 +15,10 @@ extension ConfigurationValue {
         if text == "unix" { return .unix }
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard let literal = ScopedAddress(parts[0]), literal.zone.isEmpty else {
-            failExpecting(Self.expectedRange, remedy: DiagnosticText.list(in: text).map { "write a list: \($0)" })
+            failExpecting(
+                Self.expectedRange,
+                remedy: DiagnosticText.suggestedList(in: text).map { "write a list: \($0)" }
+            )
             return nil
         }
         let bits = literal.bytes.count * 8

@@ -21,8 +21,10 @@ extension Endpoint {
             throw AddressParseError(remedy: "leave the scheme and the path out")
         } else if text.hasPrefix("/") {
             throw AddressParseError(remedy: "write unix:PATH for a Unix socket")
-        } else if let list = DiagnosticText.list(in: text) {
-            throw AddressParseError(remedy: use.allowsNames ? "write a list: \(list)" : "only one address is allowed")
+        } else if let list = DiagnosticText.suggestedList(in: text) {
+            throw AddressParseError(
+                remedy: use.allowsHostNames ? "write a list: \(list)" : "only one address is allowed"
+            )
         } else if text.hasPrefix("[") {
             self = try Self.bracketed(text, for: use)
         } else {
@@ -96,7 +98,7 @@ extension Endpoint {
         let port = try port(parts[1], for: use)
         if host.isEmpty || host == "*" {
             throw AddressParseError(
-                remedy: use.isBound
+                remedy: use.isBindAddress
                     ? "write 0.0.0.0:\(port) for all IPv4 addresses or \"[::]:\(port)\" for all addresses"
                     : "the host is missing"
             )
@@ -105,7 +107,7 @@ extension Endpoint {
         guard let last = name.split(separator: ".").last, !last.allSatisfy(\.isNumber) else {
             throw AddressParseError(remedy: "an IPv4 address must be four numbers 0 to 255 without leading zeros")
         }
-        guard use.allowsNames else {
+        guard use.allowsHostNames else {
             throw AddressParseError(remedy: "host names are not resolved here; write an IP address")
         }
         guard NameSyntax.isDomain(name) else {
@@ -115,7 +117,7 @@ extension Endpoint {
     }
 
     private static func port(_ text: Substring, for use: Purpose) throws(AddressParseError) -> Int {
-        let range = use.isBound ? 0...65_535 : 1...65_535
+        let range = use.isBindAddress ? 0...65_535 : 1...65_535
         guard text.utf8.count <= 5, let port = Quantity.integer(String(text)), range.contains(port) else {
             throw AddressParseError(remedy: "the port must be \(range.lowerBound) to \(range.upperBound)")
         }

@@ -17,10 +17,10 @@ extension Endpoint {
 
 extension Endpoint.Purpose {
     /// Whether port 0 means "any", and an unspecified address means "all".
-    var isBound: Bool { self == .listening || self == .gossip }
+    var isBindAddress: Bool { self == .listening || self == .gossip }
 
     /// Whether a host name will be looked up.
-    var allowsNames: Bool { self == .connecting || self == .joining }
+    var allowsHostNames: Bool { self == .connecting || self == .joining }
 
     var allowsUnix: Bool { self == .listening || self == .connecting }
 

@@ -22,7 +22,7 @@ enum Quantity {
         repeat {
             let (number, name, after) = splitNumberAndUnit(of: rest)
             guard let number, let unit = durationUnits.first(where: { $0.names.contains(name) })?.milliseconds,
-                unit < smallest, let value = product(number, unit)
+                unit < smallest, let value = checkedProduct(number, unit)
             else { return nil }
             let (total, overflow) = sum.addingReportingOverflow(value)
             guard !overflow else { return nil }
@@ -38,12 +38,12 @@ enum Quantity {
         if text == "0" { return 0 }
         let (number, name, after) = splitNumberAndUnit(of: text[...])
         let lower = name.lowercased()
-        let unit = units.first { unit in
+        let unit = sizeUnits.first { unit in
             let known = unit.name.lowercased()
             return lower == known || unit.bytes > 1 && lower == known.dropLast() || unit.bytes == 1 && lower == "bytes"
         }
         guard let unit, after.isEmpty else { return nil }
-        return number.flatMap { product($0, unit.bytes) }
+        return number.flatMap { checkedProduct($0, unit.bytes) }
     }
 
     /// A duration in the largest unit that gives a whole number.
@@ -59,7 +59,7 @@ enum Quantity {
 
     /// A size in the largest unit that gives a whole number.
     static func format(bytes: Int) -> String {
-        let unit = units.first { bytes >= $0.bytes && bytes.isMultiple(of: $0.bytes) }
+        let unit = sizeUnits.first { bytes >= $0.bytes && bytes.isMultiple(of: $0.bytes) }
         return unit.map { "\(bytes / $0.bytes)\($0.name)" } ?? "\(bytes)B"
     }
 
@@ -75,7 +75,7 @@ enum Quantity {
         guard let text = value.scalar else { return nil }
         if integer(text) != nil { return "add a unit, such as \(text)B" }
         let (number, name, _) = splitNumberAndUnit(of: text[...])
-        let meant = units.first { base($0.name) == base(name) }
+        let meant = sizeUnits.first { unitPrefix($0.name) == unitPrefix(name) }
         guard let number, let meant else { return nil }
         return "write \(number)\(meant.name)"
     }
@@ -88,11 +88,11 @@ enum Quantity {
         (["d", "day", "days"], 86_400_000),
     ]
 
-    private static let units: [(name: String, bytes: Int)] = [
+    private static let sizeUnits: [(name: String, bytes: Int)] = [
         ("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1),
     ]
 
-    private static func base(_ unit: String) -> String {
+    private static func unitPrefix(_ unit: String) -> String {
         unit.lowercased().filter { $0 != "i" && $0 != "b" }
     }
 
@@ -104,7 +104,7 @@ enum Quantity {
         return (integer(String(digits)), String(name), unit[name.endIndex...].drop { $0 == " " })
     }
 
-    private static func product(_ number: Int, _ factor: Int) -> Int? {
+    private static func checkedProduct(_ number: Int, _ factor: Int) -> Int? {
         let (product, overflow) = number.multipliedReportingOverflow(by: factor)
         return overflow ? nil : product
     }

@@ -49,7 +49,9 @@ extension ACMESettings {
 extension ACMESettings.ACMEServer {
     /// Parses a well-known server name, or a mapping with an ACME directory URL.
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
-        guard case .mapping = field.value else { return field.choice(of: known.keys.sorted()).flatMap { known[$0] } }
+        guard case .mapping = field.value else {
+            return field.choice(of: namedServers.keys.sorted()).flatMap { namedServers[$0] }
+        }
         guard let section = Section(field, keys: ["url", "ca"]),
             let url = section.required("url", "the ACME directory, such as https://ca.example/acme/directory")
         else { return nil }
@@ -113,33 +115,35 @@ extension ACMESettings.DNS {
 
 extension Listener.TLS {
     /// The maximum number of ACME names per listener.
-    fileprivate static let automaticLimit = 1_000
+    fileprivate static let maxACMENames = 1_000
     /// The maximum number and total length of the names in one certificate.
-    private static let sharedLimit = (names: 100, bytes: 1_500)
+    private static let perCertificateLimit = (names: 100, bytes: 1_500)
 
     /// Parses `auto`: a list of names, or `true` for the routes' hosts.
     ///
     /// A nested list shares one certificate and becomes one space-separated string.
-    static func readAutomatic(_ field: ConfigurationValue, routed: [String], isOpen: Bool) -> [String] {
+    static func readACMENames(_ field: ConfigurationValue, routed: [String], isOpen: Bool) -> [String] {
         if usesRouteHosts(field) {
             if routed.isEmpty, !isOpen {
                 field.fail("no route of the listener names a host exactly; write {auto: [example.com]}")
-            } else if routed.count > automaticLimit {
-                field.fail("routes name \(routed.count) hosts, but the limit is \(automaticLimit)")
+            } else if routed.count > maxACMENames {
+                field.fail("routes name \(routed.count) hosts, but the limit is \(maxACMENames)")
             }
             return routed
         }
         if field.isOff { return [] }
         var seen: Set<String> = []
-        return field.list(of: "host names", limit: automaticLimit).compactMap { element in
+        return field.list(of: "host names", limit: maxACMENames).compactMap { element in
             guard case .list = element.value else {
                 return readName(element).flatMap { seen.insert($0).inserted ? $0 : nil }
             }
-            let names = element.list(of: "host names", limit: sharedLimit.names).compactMap(readName)
+            let names = element.list(of: "host names", limit: perCertificateLimit.names).compactMap(readName)
             // Sort the names, so that reordering them in the file does not order a new certificate.
             let shared = names.filter { seen.insert($0).inserted }.sorted().joined(separator: " ")
-            if shared.utf8.count > sharedLimit.bytes {
-                element.fail("a certificate's names may total at most \(sharedLimit.bytes) bytes; split them up")
+            if shared.utf8.count > perCertificateLimit.bytes {
+                element.fail(
+                    "a certificate's names may total at most \(perCertificateLimit.bytes) bytes; split them up"
+                )
             }
             return shared.isEmpty ? nil : shared
         }
@@ -169,7 +173,7 @@ extension Listener {
     mutating func updateACMEHosts(and added: [Route.Host]) -> String? {
         guard tls?.ordersForRouteHosts == true else { return nil }
         let names = (routes.flatMap(\.match.hosts) + added).certificateNames
-        let limit = TLS.automaticLimit
+        let limit = TLS.maxACMENames
         tls?.acmeNames = Array(names.prefix(limit))
         return names.count > limit
             ? "routes name \(names.count) hosts, and certificates are ordered for the first \(limit)" : nil
@@ -239,7 +243,7 @@ extension Configuration {
             }
             return
         }
-        let field = AddressConflictChecker.written("tls", of: first.field) ?? first.field
+        let field = AddressConflictChecker.configuredValue("tls", of: first.field) ?? first.field
         guard section.field("certificates") != nil else {
             return field.fail("requires a 'certificates' section, such as {acme_server: letsencrypt}")
         }

@@ -61,7 +61,7 @@ struct AccessSettings: Sendable, Equatable {
     }
 
     /// Reports keys that have no effect on a route.
-    func check(_ section: Section, of route: Route) {
+    func reportIneffectiveKeys(_ section: Section, of route: Route) {
         if case .redirect = route.target {
             for key in Self.authentication where section.field(key)?.isOff == false {
                 section.field(key)?.fail("has no effect, since redirects are not authenticated; remove it")

@@ -128,7 +128,7 @@ struct AddressConflictChecker {
     }
 
     /// The value of a key, for reporting an error at it.
-    static func written(_ key: String, of field: ConfigurationValue?) -> ConfigurationValue? {
+    static func configuredValue(_ key: String, of field: ConfigurationValue?) -> ConfigurationValue? {
         guard let field, let entry = Self.entry(key, of: field) else { return nil }
         return ConfigurationValue(
             value: entry.tree.value,
@@ -150,7 +150,7 @@ struct AddressConflictChecker {
         isFallback: Bool = false,
         isShared: Bool = false
     ) {
-        guard let endpoint, let written = Self.written("address", of: field) else { return }
+        guard let endpoint, let written = Self.configuredValue("address", of: field) else { return }
         let resources = transports.compactMap { Resource(endpoint, $0) }
         var claim = Claim(owner: written.path, resources: resources, scope: BindScope(endpoint), field: written)
         (claim.isFallback, claim.isShared) = (isFallback, isShared)
@@ -158,7 +158,7 @@ struct AddressConflictChecker {
     }
 
     private mutating func add(_ socket: String?, _ transport: Transport, of field: ConfigurationValue?) {
-        guard let socket, let written = Self.written("socket", of: field) else { return }
+        guard let socket, let written = Self.configuredValue("socket", of: field) else { return }
         self.claims.append(
             Claim(
                 owner: written.path,

@@ -29,7 +29,7 @@ struct AdminSection {
             let names = Configuration.AdminAccess.CommandPolicy.allCases.map(\.rawValue)
             return field.choice(of: names).flatMap(Configuration.AdminAccess.CommandPolicy.init)
         }
-        self.warn(section)
+        self.warnOfLikelyMistakes(section)
     }
 
     private static func addresses(_ section: Section) -> [(endpoint: Endpoint, field: ConfigurationValue)] {
@@ -50,7 +50,7 @@ struct AdminSection {
     }
 
     /// Warns of settings that are allowed but most likely not meant.
-    private func warn(_ section: Section) {
+    private func warnOfLikelyMistakes(_ section: Section) {
         let hasSocket = addresses.contains { if case .unix = $0.endpoint { true } else { false } }
         if access.commands == .socket, !hasSocket, !addresses.isEmpty {
             section.field("commands")?.warn(

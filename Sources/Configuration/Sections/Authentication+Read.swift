@@ -15,7 +15,7 @@ extension Route.BasicAuth {
         passwords.file = section.readOptional("users_file", readFile)
         for entry in section.field("users")?.namedEntries("user names and password hashes", limit: userLimit) ?? [] {
             if entry.name.isEmpty || entry.name.contains(":") || !NameSyntax.isPrintable(entry.name) {
-                entry.failName("a user name cannot contain colons or control characters; choose another name")
+                entry.failAtKey("a user name cannot contain colons or control characters; choose another name")
             }
             guard let hash = entry.field.secretText(expecting: "a password hash") else { continue }
             field.report.deferCheck(file: .passwordHash(hash), at: entry.field)
@@ -149,7 +149,7 @@ extension ConfigurationValue {
     func claimHeaders() -> [Route.HeaderLine] {
         namedEntries("header names and claims", limit: 64).compactMap { entry in
             if let problem = HeaderContext.request.validationError(of: entry.name) {
-                entry.failName(problem)
+                entry.failAtKey(problem)
                 return nil
             }
             return entry.field.text(expecting: "the name of a claim, such as sub").map {

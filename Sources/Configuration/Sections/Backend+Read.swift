@@ -1,6 +1,6 @@
 extension BackendListEntry {
     /// The keys of a backend entry.
-    static let keys = ["address", "name"] + Pool.Backend.sharedKeys
+    static let keys = ["address", "name"] + Pool.Backend.commonKeys
 
     /// Reads an element of a list of backends: an address, or a mapping; nil without a usable address.
     static func read(_ field: ConfigurationValue) -> Self? {
@@ -13,7 +13,7 @@ extension BackendListEntry {
     static func read(_ section: Section) -> Self? {
         let name = section.readOptional("name", readName)
         var shared = Self(name: "", address: .unix(""))
-        shared.readShared(section)
+        shared.readCommonKeys(section)
         guard let address = section.required("address", "where the backend listens, such as 10.0.1.10:8000"),
             let endpoint = address.endpoint(for: .connecting)
         else { return nil }
@@ -25,7 +25,7 @@ extension BackendListEntry {
     }
 
     /// Parses the keys that can also be set for a whole list.
-    mutating func readShared(_ section: Section) {
+    mutating func readCommonKeys(_ section: Section) {
         weight = section.readOptional("weight") { $0.integer(in: 0...256) }
         maxConnections = section.readOptional("max_connections") {
             $0.integer(in: Pool.Backend.maxConnectionsRange)
@@ -59,7 +59,7 @@ extension BackendListEntry {
 extension Pool.Backend {
     static let maxConnectionsRange = 1...1_000_000
     /// Keys that a single backend and a whole list of them can have.
-    static let sharedKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
+    static let commonKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
 
     var isUnixSocket: Bool { if case .unix = address { true } else { false } }
 }

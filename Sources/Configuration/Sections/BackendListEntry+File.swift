@@ -12,7 +12,7 @@ extension BackendListEntry {
         file: String,
         maxSize: Int = Configuration.fileSizeLimit
     ) throws(ConfigurationErrors) -> [Self] {
-        if bytes.count <= maxSize, let list = lines(of: bytes) { return list }
+        if bytes.count <= maxSize, let list = parseAddressLines(of: bytes) { return list }
         let report = ValidationReport(file: file)
         let source = report.addSource(named: file)
         let list = tree(of: bytes, maxSize: maxSize, source: source, report: report).map { tree in

@@ -4,7 +4,7 @@ extension BackendListEntry {
     /// It gives the same result as the YAML parser, twenty times faster.
     ///
     /// - Returns: The backends; nil for a file in any other form.
-    static func lines(of bytes: [UInt8]) -> [Self]? {
+    static func parseAddressLines(of bytes: [UInt8]) -> [Self]? {
         var list: [Self] = []
         for line in bytes.split(separator: UInt8(ascii: "\n")) {
             guard line.starts(with: "- ".utf8), let address = Endpoint(digits: line.dropFirst(2)),

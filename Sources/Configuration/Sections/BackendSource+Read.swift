@@ -73,7 +73,7 @@ enum BackendEntry {
         }
         section.field("name")?.fail("does not apply to an external backend list; remove it")
         var defaults = BackendListEntry(name: "", address: .unix(""))
-        defaults.readShared(section)
+        defaults.readCommonKeys(section)
         let kind =
             section.readOptional("srv", readService) ?? section.readOptional("file", readFile)
             ?? remote.map(Pool.BackendSource.Kind.url)

@@ -9,7 +9,7 @@ extension BanRule {
     private static let ruleLimit = 16
     private static let listLimit = 256
     private static let countingKeys = ["count", "within", "for", "max", "key"]
-    private static let durations = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
+    private static let durationRange = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
 
     /// Reads `ban`: a rule, or a list of them.
     static func readAll(_ section: Section, of owner: Owner) -> [Self] {
@@ -36,11 +36,11 @@ extension BanRule {
             if field.mappingKeys == [] { field.fail("bans nobody; add 'counts', 'paths' or 'lists'") }
             return rule
         }
-        rule.readCounting(section)
+        rule.readOffenseSettings(section)
         return rule
     }
 
-    private mutating func readCounting(_ section: Section) {
+    private mutating func readOffenseSettings(_ section: Section) {
         for field in section.field("counts")?.list(
             of: "refusals, failed_logins, requests and statuses",
             limit: Self.listLimit
@@ -62,8 +62,8 @@ extension BanRule {
             $0.integer(in: 1...10_000)
         }
         window = section.read("within", default: window) { $0.duration(in: .seconds(1) ... .seconds(86_400)) }
-        duration = section.read("for", default: duration) { $0.duration(in: Self.durations) }
-        maxDuration = section.read("max", default: max(maxDuration, duration)) { $0.duration(in: Self.durations) }
+        duration = section.read("for", default: duration) { $0.duration(in: Self.durationRange) }
+        maxDuration = section.read("max", default: max(maxDuration, duration)) { $0.duration(in: Self.durationRange) }
         if maxDuration < duration {
             section.field("max")?.fail("must not be shorter than 'for'; increase 'max' or decrease 'for'")
         }
@@ -76,12 +76,12 @@ extension BanList {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             guard field.value.scalar?.contains("://") == true else { return readFile(field) }
-            return field.webURL(expecting: "the URL of a list of addresses").map { .url(remote($0.text)) }
+            return field.webURL(expecting: "the URL of a list of addresses").map { .url(remoteList($0.text)) }
         }
         guard let section = Section(field, keys: ["url", "interval", "headers"]),
             let url = section.required("url", "where the list is")?.webURL(expecting: "the URL of a list of addresses")
         else { return nil }
-        var list = remote(url.text)
+        var list = remoteList(url.text)
         list.interval = section.read("interval", default: list.interval) {
             $0.duration(in: .seconds(1) ... .seconds(86_400))
         }
@@ -93,7 +93,7 @@ extension BanList {
     package static let maxSize = 64 << 20
 
     /// Polls hourly by default, which is the minimum interval that Spamhaus allows.
-    private static func remote(_ url: String) -> Pool.RemoteList {
+    private static func remoteList(_ url: String) -> Pool.RemoteList {
         var list = Pool.RemoteList(url: url)
         (list.interval, list.timeout, list.maxSize) = (.seconds(3_600), .seconds(30), maxSize)
         return list

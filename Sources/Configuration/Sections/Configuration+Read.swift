@@ -12,8 +12,8 @@ extension Configuration {
     /// Parses the whole file; nil if its root is not a mapping.
     static func read(_ root: ConfigurationValue) -> Configuration? {
         guard let section = Section(root, keys: sections) else { return nil }
-        root.report.maps = section.field("maps")?.mappingKeys ?? []
-        root.report.openListeners = FragmentSource.openListeners(in: section)
+        root.report.mapNames = section.field("maps")?.mappingKeys ?? []
+        root.report.sourcesByListener = FragmentSource.sourcesByListener(in: section)
         var pools = readPools(section)
         let listeners = readListeners(section, pools: PoolNames(section.field("pools"), pools: pools))
         requirePools(section, for: listeners.map(\.listener))
@@ -93,7 +93,7 @@ extension Configuration {
     /// Reports a missing `pools` section, unless no listener needs one.
     private static func requirePools(_ section: Section, for listeners: [Listener]) {
         if listeners.isEmpty, section.awaitsRollout { return }
-        let open = section.field.report.openListeners
+        let open = section.field.report.sourcesByListener
         if !listeners.isEmpty, listeners.allSatisfy({ $0.needsNoPool || open[$0.name] != nil && $0.routes.isEmpty }) {
             return
         }

@@ -41,7 +41,7 @@ enum HeaderContext {
     case listFetch
 
     /// Hop-by-hop and framing headers, which must describe the node's own connection.
-    private static let reserved: Set<String> = [
+    private static let reservedHeaders: Set<String> = [
         "connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
         "upgrade",
     ]
@@ -53,7 +53,7 @@ enum HeaderContext {
         }
         let lower = name.lowercased()
         switch (self, lower) {
-        case (_, _) where Self.reserved.contains(lower):
+        case (_, _) where Self.reservedHeaders.contains(lower):
             return "\(lower) is a hop-by-hop or framing header and is set by Apus; leave it out"
         case (.request, "host"): return "host cannot be changed here; use rewrite: {host: ...}"
         case (.request, "expect"), (.healthCheck, "expect"): return "expect cannot be changed; leave it out"
@@ -70,28 +70,30 @@ enum HeaderContext {
 
 extension ConfigurationValue {
     /// The maximum length of a header value in bytes.
-    private static let valueLimit = 4_096
-    private static let valuesLimit = 16
-    private static let linesLimit = 128
+    private static let maxHeaderValueLength = 4_096
+    private static let maxValuesPerHeader = 16
+    private static let maxHeaderLines = 128
 
     /// Parses a mapping of header names to one or more values.
     func headerLines(for direction: HeaderContext) -> [Route.HeaderLine]? {
         var seen: Set<String> = []
         let lines = namedEntries("header names and values", limit: Route.HeaderChanges.nameLimit).flatMap { entry in
             if let problem = direction.validationError(of: entry.name) {
-                entry.failName(problem)
+                entry.failAtKey(problem)
                 return [Route.HeaderLine]()
             }
             guard seen.insert(entry.name.lowercased()).inserted else {
-                entry.failName("the name is given twice, ignoring case; keep one, with a list of values")
+                entry.failAtKey("the name is given twice, ignoring case; keep one, with a list of values")
                 return []
             }
-            return entry.field.list(of: "values", limit: Self.valuesLimit).compactMap { field in
+            return entry.field.list(of: "values", limit: Self.maxValuesPerHeader).compactMap { field in
                 field.headerValue().map { Route.HeaderLine(name: entry.name, value: $0) }
             }
         }
-        guard lines.count <= Self.linesLimit else {
-            fail("must be at most \(Self.linesLimit) values in all, got \(lines.count); clients accept no more headers")
+        guard lines.count <= Self.maxHeaderLines else {
+            fail(
+                "must be at most \(Self.maxHeaderLines) values in all, got \(lines.count); clients accept no more headers"
+            )
             return nil
         }
         return lines
@@ -108,8 +110,8 @@ extension ConfigurationValue {
             fail("spaces around a header value are stripped in transit; remove them")
             return nil
         }
-        guard text.utf8.count <= Self.valueLimit else {
-            fail("must be at most \(Self.valueLimit) bytes long, got \(text.utf8.count)")
+        guard text.utf8.count <= Self.maxHeaderValueLength else {
+            fail("must be at most \(Self.maxHeaderValueLength) bytes long, got \(text.utf8.count)")
             return nil
         }
         return text

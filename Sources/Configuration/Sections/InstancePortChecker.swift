@@ -62,7 +62,8 @@ struct InstancePortChecker {
         }
         if let cluster {
             let field =
-                AddressConflictChecker.written("address", of: section.field("cluster")) ?? section.field("cluster")
+                AddressConflictChecker.configuredValue("address", of: section.field("cluster"))
+                ?? section.field("cluster")
             let claim = Claim(
                 key: "cluster.address",
                 endpoint: cluster,
@@ -77,17 +78,17 @@ struct InstancePortChecker {
     /// Reports each address that two instances would both bind.
     func check() {
         for claim in self.claims {
-            if claim.isPerInstance { self.checkPerInstance(claim) } else { self.checkFixed(claim) }
-            self.checkFree(claim)
+            if claim.isPerInstance { self.checkPerInstance(claim) } else { self.checkFixedPort(claim) }
+            self.checkBindable(claim)
         }
     }
 
     /// Reports an address that cannot be bound, for example because another program uses it.
-    private func checkFree(_ claim: Claim) {
+    private func checkBindable(_ claim: Claim) {
         guard case .ip(let host, let first) = claim.endpoint, first > 0 else { return }
         let uses: [HostInfo.AddressUse] =
             claim.isSystemdSocket ? [.systemd] : claim.usesTCPAndUDP ? [.tcp, .udp] : claim.isUDP ? [.udp] : [.tcp]
-        for port in first..<first + (claim.isPerInstance ? self.host.instances : 1) where port <= 65_535 {
+        for port in first..<first + (claim.isPerInstance ? self.host.instanceCount : 1) where port <= 65_535 {
             let address = Endpoint.ip(host, port: port)
             guard let problem = uses.lazy.compactMap({ self.host.bindProblem(address, $0) }).first else { continue }
             let field = claim.field ?? self.root
@@ -96,10 +97,10 @@ struct InstancePortChecker {
         }
     }
 
-    private func checkFixed(_ claim: Claim) {
-        guard self.host.instances > 1, !claim.isShared, claim.port != nil || claim.isUnixSocket else { return }
+    private func checkFixedPort(_ claim: Claim) {
+        guard self.host.instanceCount > 1, !claim.isShared, claim.port != nil || claim.isUnixSocket else { return }
         self.report(
-            "instances 1 to \(self.host.instances) would all listen on \(claim.endpoint.text), which only one can; let "
+            "instances 1 to \(self.host.instanceCount) would all listen on \(claim.endpoint.text), which only one can; let "
                 + "systemd hold it: /usr/libexec/apus/hold-port NAME \(claim.endpoint.text)",
             at: claim.field
         )
@@ -112,22 +113,22 @@ struct InstancePortChecker {
             let instance = port - first + 1
             // ``AddressConflictChecker`` already reports conflicts within one instance, except those with systemd
             // sockets.
-            guard (other.isShared && !other.isUDP ? 1 : 2)...max(2, self.host.instances) ~= instance,
-                instance <= self.host.instances
+            guard (other.isShared && !other.isUDP ? 1 : 2)...max(2, self.host.instanceCount) ~= instance,
+                instance <= self.host.instanceCount
             else { continue }
             self.report(
                 "instance \(instance) would have port \(port) for \(claim.key), which \(other.key) uses; leave "
-                    + "\(self.host.instances) consecutive ports free for \(claim.key)",
+                    + "\(self.host.instanceCount) consecutive ports free for \(claim.key)",
                 at: claim.field ?? other.field
             )
         }
-        let last = first + self.host.instances - 1
+        let last = first + self.host.instanceCount - 1
         guard last > 65_535 else { return }
-        self.report("instance \(self.host.instances) would have port \(last); choose a lower one", at: claim.field)
+        self.report("instance \(self.host.instanceCount) would have port \(last); choose a lower one", at: claim.field)
     }
 
     private func report(_ message: String, at field: ConfigurationValue?) {
-        if self.host.isDetected { field?.warn(message) } else { field?.fail(message) }
+        if self.host.isInstanceCountDetected { field?.warn(message) } else { field?.fail(message) }
     }
 
     private mutating func add(
@@ -138,9 +139,11 @@ struct InstancePortChecker {
         of field: ConfigurationValue
     ) {
         // Fall back to the address if this host lacks the socket.
-        let held = socket.flatMap { self.host.isDetected && self.host.sockets[$0] == nil ? nil : $0 }
+        let held = socket.flatMap { self.host.isInstanceCountDetected && self.host.sockets[$0] == nil ? nil : $0 }
         guard let socket = held ?? (isUDP ? nil : self.host.socket(at: address)) else {
-            guard let address, let written = AddressConflictChecker.written("address", of: field) else { return }
+            guard let address, let written = AddressConflictChecker.configuredValue("address", of: field) else {
+                return
+            }
             self.claims.append(
                 Claim(
                     key: written.path,
@@ -155,7 +158,8 @@ struct InstancePortChecker {
         }
         // The address of a listener with a `socket` is for runs without systemd, where there is one instance.
         let key =
-            AddressConflictChecker.written("socket", of: field) ?? AddressConflictChecker.written("address", of: field)
+            AddressConflictChecker.configuredValue("socket", of: field)
+            ?? AddressConflictChecker.configuredValue("address", of: field)
         guard !isUDP, let written = key else { return }
         for endpoint in self.host.sockets[socket] ?? [] {
             self.claims.append(

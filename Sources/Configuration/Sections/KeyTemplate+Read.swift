@@ -7,7 +7,7 @@ extension ConfigurationValue {
     /// Validates a template whose variables must all be usable in a key.
     func keyTemplate(_ text: String) -> String? {
         let template = Template(text)
-        checkNames(in: template)
+        checkVariables(in: template)
         for case .value(let value, _) in template.parts {
             switch value {
             case .group(let group): fail("${\(group)} is available only in route actions; remove it")
@@ -19,9 +19,9 @@ extension ConfigurationValue {
     }
 
     /// Reports unknown variables, and too many variables.
-    func checkNames(in template: Template) {
+    func checkVariables(in template: Template) {
         for name in template.unknownNames {
-            let hint = report.hint(for: name, among: Template.names.map(\.name), otherwise: Template.nameRule)
+            let hint = report.hint(for: name, among: Template.names.map(\.name), otherwise: Template.variableListHint)
             fail("\(DiagnosticText.quoted("${\(name)}")) is not a known variable\(hint)")
         }
         checkMaps(in: template)
@@ -33,7 +33,7 @@ extension ConfigurationValue {
 
     /// Reports references to undefined maps.
     func checkMaps(in template: Template) {
-        for name in template.maps where !report.maps.contains(name) {
+        for name in template.mapNames where !report.mapNames.contains(name) {
             fail(unknownMapMessage(name))
         }
     }
@@ -50,7 +50,7 @@ extension ConfigurationValue {
     /// Reports mapping keys that are not defined maps.
     func checkMapNames() {
         guard case .mapping(let entries) = value else { return }
-        for entry in entries where !report.maps.contains(entry.key) {
+        for entry in entries where !report.mapNames.contains(entry.key) {
             let message = unknownMapMessage(entry.key)
             report.add(message, path: DiagnosticText.path(path, key: entry.key), at: entry.keyLocation)
         }
@@ -58,8 +58,12 @@ extension ConfigurationValue {
 
     fileprivate func unknownMapMessage(_ name: String) -> String {
         let start = "no map is named \(DiagnosticText.quoted(name))"
-        if report.maps.isEmpty { return start + "; add it to maps" }
+        if report.mapNames.isEmpty { return start + "; add it to maps" }
         return start
-            + report.hint(for: name, among: report.maps, otherwise: "maps are \(DiagnosticText.choice(report.maps))")
+            + report.hint(
+                for: name,
+                among: report.mapNames,
+                otherwise: "maps are \(DiagnosticText.joinedWithOr(report.mapNames))"
+            )
     }
 }

@@ -53,7 +53,7 @@ extension Configuration.Log.AccessFormat {
         )
     )
     /// The maximum number of variables per template, since each may expand to a long request value.
-    private static let valueLimit = 64
+    private static let maxVariables = 64
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let expected = "json, combined or a template such as ${client_ip} ${status}"
@@ -102,7 +102,7 @@ extension Configuration.Log.AccessFormat {
             field.fail("${\(group)} is available only in routes; remove it")
         }
         let values = template.parts.count { if case .text = $0 { false } else { true } }
-        if values > valueLimit { field.fail("must have at most \(valueLimit) variables, got \(values)") }
+        if values > maxVariables { field.fail("must have at most \(maxVariables) variables, got \(values)") }
         return template.unknownNames.isEmpty
     }
 }

@@ -104,7 +104,9 @@ extension Route.OIDC {
 extension Route.OIDC.AllowRule {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["groups", "domains", "emails", "claims"]) else { return nil }
-        if field.mappingKeys == [] { field.fail("would allow every user; set 'groups', 'domains', 'emails' or 'claims'") }
+        if field.mappingKeys == [] {
+            field.fail("would allow every user; set 'groups', 'domains', 'emails' or 'claims'")
+        }
         func texts(_ field: ConfigurationValue?, _ what: String) -> [String] {
             field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
         }

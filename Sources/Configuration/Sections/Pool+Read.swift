@@ -11,7 +11,7 @@ extension Pool {
     /// `scope` is the name suffix of a fragment's pool; `list` names a supplied list that replaces `backends`.
     static func read(_ entry: NamedConfigurationValue, of scope: String? = nil, supplied list: String? = nil) -> Pool {
         if !NameSyntax.isName(entry.name) {
-            entry.failName("a pool's name must be \(NameSyntax.nameRule)")
+            entry.failAtKey("a pool's name must be \(NameSyntax.nameRule)")
         }
         let later = ["zone"]
         var pool = Pool(name: entry.name + (scope.map { "@" + $0 } ?? ""))

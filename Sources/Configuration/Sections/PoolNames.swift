@@ -1,20 +1,20 @@
 /// Resolves the pool names in routes to indices.
 struct PoolNames {
     /// The maximum number of pools listed in an "unknown pool" error.
-    private static let shownLimit = 10
+    private static let maxListedPools = 10
 
     /// All pools, including partly invalid ones.
     let pools: [Pool]
     private let indices: [String: Int]
     private let names: [String]
     /// Whether `pools` could be parsed; if not, unknown names are not reported on top of its error.
-    private let areKnown: Bool
+    private let reportsUnknownNames: Bool
 
     init(_ field: ConfigurationValue?, pools: [Pool]) {
         self.pools = pools
         names = pools.map(\.name)
         indices = Dictionary(names.enumerated().map { ($1, $0) }, uniquingKeysWith: { first, _ in first })
-        areKnown = !pools.isEmpty
+        reportsUnknownNames = !pools.isEmpty
     }
 
     /// Creates a table for a fragment's pools, numbered from `first`.
@@ -22,20 +22,20 @@ struct PoolNames {
         pools = []
         self.names = names
         indices = Dictionary(zip(names, first...), uniquingKeysWith: { first, _ in first })
-        areKnown = true
+        reportsUnknownNames = true
     }
 
-    private var list: String {
+    private var formattedNames: String {
         if names.isEmpty { return "none" }
-        let list = names.prefix(Self.shownLimit).map(DiagnosticText.sanitized).joined(separator: ", ")
-        return names.count > Self.shownLimit ? "\(list), ..." : list
+        let list = names.prefix(Self.maxListedPools).map(DiagnosticText.sanitized).joined(separator: ", ")
+        return names.count > Self.maxListedPools ? "\(list), ..." : list
     }
 
     /// The target for a `pool` that contains variables; nil for a plain name.
     func mappedTarget(by field: ConfigurationValue) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)
-        field.checkNames(in: template)
+        field.checkVariables(in: template)
         for case .value(let value, _) in template.parts {
             if case .map = value { continue }
             field.fail("would let clients choose any pool; look the pool up in a map")
@@ -48,8 +48,8 @@ struct PoolNames {
     func index(_ field: ConfigurationValue) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
         if let index = indices[name] { return index }
-        if areKnown {
-            let hint = field.report.hint(for: name, among: names, otherwise: "pools are \(list)")
+        if reportsUnknownNames {
+            let hint = field.report.hint(for: name, among: names, otherwise: "pools are \(formattedNames)")
             field.fail("no pool is named \(DiagnosticText.quoted(name))\(hint)")
         }
         return nil

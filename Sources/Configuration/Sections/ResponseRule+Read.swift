@@ -50,7 +50,7 @@ extension ResponseSettings.ResponseRule {
     private static func readConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
         field.namedEntries("header names and values", limit: self.headerLimit).compactMap { entry in
             guard NameSyntax.isToken(entry.name) else {
-                entry.failName("not a valid header name; use letters, digits and -")
+                entry.failAtKey("not a valid header name; use letters, digits and -")
                 return nil
             }
             return Route.Value.read(entry.field).map { Route.NamedValue(name: entry.name.lowercased(), value: $0) }
@@ -61,7 +61,7 @@ extension ResponseSettings.ResponseRule {
         field.namedEntries("header names, each with the keys regex and with", limit: self.headerLimit).compactMap {
             entry in
             if let problem = HeaderContext.response.validationError(of: entry.name) {
-                entry.failName(problem)
+                entry.failAtKey(problem)
                 return nil
             }
             guard let section = Section(entry.field, keys: ["regex", "with"]),

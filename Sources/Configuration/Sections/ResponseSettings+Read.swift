@@ -41,7 +41,7 @@ extension ResponseSettings.ErrorPage {
     static func read(_ field: ConfigurationValue) -> [Self]? {
         let pages = field.namedEntries("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
             guard let statuses = ResponseSettings.statuses(entry.name) else {
-                entry.failName("error pages need a status 400 to 599, 4xx or 5xx")
+                entry.failAtKey("error pages need a status 400 to 599, 4xx or 5xx")
                 return []
             }
             var seen: Set<Format> = []

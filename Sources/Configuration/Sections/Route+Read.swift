@@ -30,7 +30,7 @@ extension Route {
         route.readResponseSettings(section)
         route.checkTemplates(section)
         let own = AccessSettings(section, pools: pools, within: access)
-        own.check(section, of: route)
+        own.reportIneffectiveKeys(section, of: route)
         return (own.applied(to: route), isCatchAll)
     }
 
@@ -78,7 +78,7 @@ extension Route {
         guard NameSyntax.isToken(method) else {
             field.failExpecting(
                 "a method such as GET",
-                remedy: DiagnosticText.list(in: method).map { "write a list: \($0)" }
+                remedy: DiagnosticText.suggestedList(in: method).map { "write a list: \($0)" }
             )
             return nil
         }
@@ -97,11 +97,11 @@ extension Route {
         return (field?.namedEntries("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
             let value = Value.read(entry.field)
             guard let name = name(entry.name) else {
-                entry.failName("not a valid \(what) name; use letters, digits and -")
+                entry.failAtKey("not a valid \(what) name; use letters, digits and -")
                 return nil
             }
             guard seen.insert(name).inserted else {
-                entry.failName("the name is given twice, ignoring case; keep one")
+                entry.failAtKey("the name is given twice, ignoring case; keep one")
                 return nil
             }
             return value.map { NamedValue(name: name, value: $0) }

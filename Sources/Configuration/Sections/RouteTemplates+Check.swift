@@ -4,7 +4,7 @@ extension Route {
     /// The keys whose values are templates.
     private static let templateKeys = ["request_headers", "response_headers", "redirect", "rewrite", "respond"]
     /// The maximum number of variables per template, since each may expand to a long request value.
-    private static let valueLimit = 64
+    private static let maxVariables = 64
 
     /// Reports unknown names in templates, and variables in the syntax of other proxies.
     func checkTemplates(_ section: Section) {
@@ -29,7 +29,7 @@ extension Route {
             let hint = field.report.hint(
                 for: name,
                 among: Template.names.map(\.name),
-                otherwise: Template.nameRule + " and 1 to 99"
+                otherwise: Template.variableListHint + " and 1 to 99"
             )
             field.warn("\(DiagnosticText.quoted("${\(name)}")) is not a known variable and is taken literally\(hint)")
         }
@@ -41,7 +41,7 @@ extension Route {
                 field.warn("${\(group)} is always empty, because the route has no path_regex; add one with groups")
             }
         }
-        if values > valueLimit { field.fail("must have at most \(valueLimit) variables, got \(values)") }
+        if values > maxVariables { field.fail("must have at most \(maxVariables) variables, got \(values)") }
     }
 }
 

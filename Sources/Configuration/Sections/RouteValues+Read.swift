@@ -27,7 +27,7 @@ extension Route.Host {
             return nil
         }
         if !written.utf8.allSatisfy({ $0 < 0x80 }) { return fail("write an international name in its xn-- form") }
-        if let list = DiagnosticText.list(in: written) { return fail("write a list: \(list)") }
+        if let list = DiagnosticText.suggestedList(in: written) { return fail("write a list: \(list)") }
         let text = written.lowercased()
         if text.hasPrefix("[") {
             guard text.hasSuffix("]") else { return fail("leave the port out; requests match on any port") }

@@ -12,7 +12,7 @@ extension Listener.TLS {
     static func read(_ field: ConfigurationValue, routed: [Route.Host], sources: Set<FragmentSource> = []) -> Self? {
         let acceptsDynamicRoutes = !sources.isEmpty
         if field.isKeyword("auto") {
-            let names = readAutomatic(field, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes)
+            let names = readACMENames(field, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes)
             return Self(
                 certificates: [],
                 acmeNames: names,
@@ -30,7 +30,7 @@ extension Listener.TLS {
         guard let section = Section(field, keys: keys) else { return nil }
         let auto = section.field("auto")
         let automatic =
-            auto.map { readAutomatic($0, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes) } ?? []
+            auto.map { readACMENames($0, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes) } ?? []
         let followsRoutes = auto.map(Self.usesRouteHosts) ?? false
         let purpose = "a listener with tls needs at least one, such as {certificate: FILE, key: FILE}, or auto"
         let needsFiles = automatic.isEmpty && !(followsRoutes && acceptsDynamicRoutes) && !sources.contains(.kubernetes)
@@ -76,7 +76,7 @@ extension Listener.ClientCertificates {
             if let list { field.report.deferCheck(file: .crlFile(list, caFile: path), at: field) }
             return list
         }
-        let depth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
+        let depth = section.readOptional("verify_depth") { $0.integer(in: .verifyDepths) }
         return Self(caFile: path, crlFile: revocations, areRequired: mode == "required", verifyDepth: depth)
     }
 }
@@ -128,7 +128,7 @@ extension Pool.TLS {
         var tls = Self.defaults
         tls.verifies = section.read("verify", default: tls.verifies) { $0.boolean() }
         tls.caFile = section.readOptional("ca") { $0.caFile() }
-        tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
+        tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .verifyDepths) }
         if section.field("ca") == nil {
             section.field("verify_depth")?.fail("requires a CA file; add 'ca', or remove 'verify_depth'")
         }
@@ -204,7 +204,7 @@ extension MinimumTLSVersion {
 
 extension ClosedRange<Int> {
     /// The range of `verify_depth`, in intermediate CAs.
-    fileprivate static var depths: Self { 0...100 }
+    fileprivate static var verifyDepths: Self { 0...100 }
 }
 
 extension ConfigurationValue {

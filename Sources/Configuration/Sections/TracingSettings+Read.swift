@@ -24,7 +24,7 @@ extension TracingSettings {
         for entry in field.namedEntries("names and values, such as deployment.environment.name", limit: attributeLimit)
         {
             guard !entry.name.isEmpty, NameSyntax.isPrintable(entry.name) else {
-                entry.failName("must be the name of an attribute, such as deployment.environment.name")
+                entry.failAtKey("must be the name of an attribute, such as deployment.environment.name")
                 continue
             }
             attributes[entry.name] = entry.field.text(expecting: "a value")

@@ -12,7 +12,7 @@ extension ValueMap {
         for (entry, map) in maps {
             guard let cycle = map.cycle(among: known) else { continue }
             let chain = cycle.joined(separator: " needs ")
-            entry.failName("has a circular reference: \(chain); remove one of these references")
+            entry.failAtKey("has a circular reference: \(chain); remove one of these references")
         }
         return maps.map(\.map)
     }
@@ -34,7 +34,7 @@ extension ValueMap {
 
     private static func read(_ entry: NamedConfigurationValue) -> ValueMap {
         var map = ValueMap(name: entry.name, key: "", tables: [])
-        if !NameSyntax.isName(entry.name) { entry.failName("a map's name must be \(NameSyntax.nameRule)") }
+        if !NameSyntax.isName(entry.name) { entry.failAtKey("a map's name must be \(NameSyntax.nameRule)") }
         let kinds = Kind.allCases.map(\.rawValue)
         guard let section = Section(entry.field, keys: ["key"] + kinds + ["default", "ignore_case"]) else { return map }
         let key = section.required("key", #"what is looked up, such as "${host}""#)
@@ -90,7 +90,7 @@ extension ValueMap {
 
     /// The maps that this map's templates reference.
     private var dependencies: [String] {
-        ([key] + values).lazy.filter { $0.contains("${map:") }.flatMap { Template($0).maps }
+        ([key] + values).lazy.filter { $0.contains("${map:") }.flatMap { Template($0).mapNames }
     }
 }
 
@@ -145,7 +145,7 @@ extension ConfigurationValue {
             return nil
         }
         let template = Template(text)
-        checkNames(in: template)
+        checkVariables(in: template)
         for case .value(let value, _) in template.parts {
             switch value {
             case .group(let group) where !hasGroups: fail("${\(group)} is available only in regex values; remove it")

@@ -9,17 +9,17 @@ struct YAMLReader {
     private let source: Int
     private let expander: VariableExpander
     /// Anchored values by name.
-    private var anchors: [String: Anchored] = [:]
+    private var anchors: [String: AnchoredValue] = [:]
     /// The number of nodes that aliases have expanded to so far.
     private var expandedNodeCount = 0
 
     /// A value with an anchor.
-    private struct Anchored {
+    private struct AnchoredValue {
         var value: ConfigurationTree.Value
         /// The number of nodes, including this one.
-        var count: Int
+        var nodeCount: Int
         /// The nesting depth, including this node.
-        var height: Int
+        var nestingDepth: Int
     }
 
     /// Parses a file; reports an error and returns nil on failure.
@@ -63,7 +63,7 @@ struct YAMLReader {
             value = self.value(node, path: path, depth: depth)
         }
         if let anchor = node.anchor {
-            anchors[anchor] = Anchored(value: value, count: value.count, height: value.height)
+            anchors[anchor] = AnchoredValue(value: value, nodeCount: value.nodeCount, nestingDepth: value.nestingDepth)
         }
         return ConfigurationTree(value: value, location: sourceLocation(of: node))
     }
@@ -81,18 +81,18 @@ struct YAMLReader {
             reportTooDeep(path: path, at: sourceLocation(of: node))
             return .invalid
         case .scalar(let text, let isPlain):
-            guard accepts(node, path: path) else { return .invalid }
+            guard hasSupportedTag(node, path: path) else { return .invalid }
             if isPlain { warnOfCurlyQuotes(of: text, path: path, at: sourceLocation(of: node)) }
             return expander.value(of: text, isPlain: isPlain, path: path, at: sourceLocation(of: node), report: report)
         case .sequence(let elements):
-            guard accepts(node, path: path) else { return .invalid }
+            guard hasSupportedTag(node, path: path) else { return .invalid }
             var trees: [ConfigurationTree] = []
             for (index, element) in elements.enumerated() {
                 trees.append(tree(element, path: "\(path)[\(index)]", depth: depth + 1))
             }
             return .list(trees)
         case .mapping(let pairs):
-            guard accepts(node, path: path) else { return .invalid }
+            guard hasSupportedTag(node, path: path) else { return .invalid }
             return .mapping(entries(of: pairs, path: path, depth: depth + 1))
         }
     }
@@ -109,12 +109,12 @@ struct YAMLReader {
             )
             return .invalid
         }
-        guard depth + anchored.height - 1 <= YAMLComposer.depthLimit else {
+        guard depth + anchored.nestingDepth - 1 <= YAMLComposer.depthLimit else {
             reportTooDeep(path: path, at: location)
             return .invalid
         }
         let isFirstBeyond = expandedNodeCount <= Self.aliasExpansionLimit
-        expandedNodeCount += anchored.count
+        expandedNodeCount += anchored.nodeCount
         guard expandedNodeCount <= Self.aliasExpansionLimit else {
             if isFirstBeyond {
                 let limit = Self.aliasExpansionLimit
@@ -138,7 +138,7 @@ struct YAMLReader {
     }
 
     /// Rejects tags, which would reintroduce YAML typing, except for the redundant `str`, `seq` and `map`.
-    private func accepts(_ node: YAMLNode, path: String) -> Bool {
+    private func hasSupportedTag(_ node: YAMLNode, path: String) -> Bool {
         switch node.tag {
         case nil, "tag:yaml.org,2002:str", "tag:yaml.org,2002:seq", "tag:yaml.org,2002:map":
             return true
@@ -155,20 +155,20 @@ struct YAMLReader {
 
 extension ConfigurationTree.Value {
     /// The number of nodes, including this one.
-    fileprivate var count: Int {
+    fileprivate var nodeCount: Int {
         switch self {
         case .plain, .quoted, .secret, .invalid: 1
-        case .list(let elements): elements.reduce(1) { $0 + $1.value.count }
-        case .mapping(let entries): entries.reduce(1) { $0 + $1.tree.value.count }
+        case .list(let elements): elements.reduce(1) { $0 + $1.value.nodeCount }
+        case .mapping(let entries): entries.reduce(1) { $0 + $1.tree.value.nodeCount }
         }
     }
 
     /// The nesting depth, including this node.
-    fileprivate var height: Int {
+    fileprivate var nestingDepth: Int {
         switch self {
         case .plain, .quoted, .secret, .invalid: 1
-        case .list(let elements): 1 + (elements.map(\.value.height).max() ?? 0)
-        case .mapping(let entries): 1 + (entries.map(\.tree.value.height).max() ?? 0)
+        case .list(let elements): 1 + (elements.map(\.value.nestingDepth).max() ?? 0)
+        case .mapping(let entries): 1 + (entries.map(\.tree.value.nestingDepth).max() ?? 0)
         }
     }
 }

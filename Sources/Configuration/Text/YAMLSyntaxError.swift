@@ -12,7 +12,7 @@ struct YAMLSyntaxError {
                 return
             }
             location = SourceText.clamp(error.location, to: yaml)
-            message = Self.sentence(error, in: yaml, at: location)
+            message = Self.formatMessage(error, in: yaml, at: location)
         case .nesting(let place):
             location = place
             message = "is nested too deeply"
@@ -28,7 +28,7 @@ struct YAMLSyntaxError {
         report.add(message, at: place)
     }
 
-    private static func sentence(_ error: YAMLError, in yaml: String, at location: SourceLocation) -> String {
+    private static func formatMessage(_ error: YAMLError, in yaml: String, at location: SourceLocation) -> String {
         guard !error.problem.isEmpty else { return "not valid YAML" }
         let place = error.context.map { context in
             let isElsewhere = context.location.line < location.line

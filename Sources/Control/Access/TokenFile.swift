@@ -5,11 +5,11 @@ import Base
 /// Multiple tokens allow gradual rotation. Errors never include the file's content.
 package enum TokenFile {
     /// The maximum number of tokens in a file.
-    private static let countMax = 16
+    private static let maxCount = 16
     /// The maximum token size in bytes, which keeps the request head below its limit.
-    private static let sizeMax = 1_024
+    private static let maxSize = 1_024
     /// The maximum file size in bytes, with room for all tokens and comments.
-    private static let fileSizeMax = 1 << 20
+    private static let maxFileSize = 1 << 20
 
     /// An unreadable or invalid token file.
     package struct LoadError: Error, Equatable, CustomStringConvertible {
@@ -25,13 +25,13 @@ package enum TokenFile {
     package static func read(at path: String) throws(LoadError) -> [String] {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, maxSize: fileSizeMax).bytes
+            bytes = try FileContents(path: path, maxSize: maxFileSize).bytes
         } catch {
             let remedy = if case .system = error { "" } else { "; specify a token file" }
             throw LoadError(description: "\(path): cannot be read: \(error.text)\(remedy)")
         }
-        guard bytes.count <= fileSizeMax else {
-            throw LoadError(description: "\(path): is larger than \(fileSizeMax >> 10) KiB; specify a token file")
+        guard bytes.count <= maxFileSize else {
+            throw LoadError(description: "\(path): is larger than \(maxFileSize >> 10) KiB; specify a token file")
         }
         return try tokens(in: bytes, of: path)
     }
@@ -41,8 +41,8 @@ package enum TokenFile {
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
             let text = trimmed(line)
             guard let first = text.first, first != UInt8(ascii: "#") else { continue }
-            guard text.count <= sizeMax, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
-                let rule = "a token must be 1 to \(sizeMax) printable ASCII characters without spaces"
+            guard text.count <= maxSize, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
+                let rule = "a token must be 1 to \(maxSize) printable ASCII characters without spaces"
                 throw LoadError(description: "\(path):\(index + 1): \(rule), one per line")
             }
             tokens.append(String(decoding: text, as: UTF8.self))
@@ -50,8 +50,8 @@ package enum TokenFile {
         guard !tokens.isEmpty else {
             throw LoadError(description: "\(path): contains no token; generate one with apus keygen")
         }
-        guard tokens.count <= countMax else {
-            throw LoadError(description: "\(path): must have at most \(countMax) tokens, got \(tokens.count)")
+        guard tokens.count <= maxCount else {
+            throw LoadError(description: "\(path): must have at most \(maxCount) tokens, got \(tokens.count)")
         }
         return tokens
     }

@@ -6,7 +6,7 @@ package struct AdminClient: Sendable {
     /// The maximum response size.
     ///
     /// `/v1/pools` needs a few hundred bytes for each of possibly thousands of backends.
-    private static let responseSizeMax = 16 << 20
+    private static let maxResponseSize = 16 << 20
 
     private let endpoint: Endpoint
     private let timeout: Duration
@@ -42,7 +42,7 @@ package struct AdminClient: Sendable {
     }
 
     /// Fetches `/v1/cluster`, the state and traffic of the whole cluster.
-    package func cluster() throws(AdminClientError) -> ClusterOverview {
+    package func clusterOverview() throws(AdminClientError) -> ClusterOverview {
         try decode(ClusterOverview.self, from: get("/v1/cluster"))
     }
 
@@ -53,12 +53,12 @@ package struct AdminClient: Sendable {
     /// - Throws: ``AdminClientError``.
     package func send(_ command: BackendCommand) throws(AdminClientError) -> BackendCommandResponse {
         let path = BackendPath(pool: command.pool, backend: command.backend).text
-        return try decode(BackendCommandResponse.self, from: put(path, CommandBody.bytes(command)))
+        return try decode(BackendCommandResponse.self, from: put(path, CommandBody.encode(command)))
     }
 
     /// Drains or undrains the node and returns its new status.
     package func setNodeDrain(_ isDraining: Bool) throws(AdminClientError) -> StatusReport {
-        try decode(StatusReport.self, from: put("/v1/node", CommandBody.bytes(drain: isDraining)))
+        try decode(StatusReport.self, from: put("/v1/node", CommandBody.encode(drain: isDraining)))
     }
 
     /// Removes a dead or departed member from the cluster's member list.
@@ -67,7 +67,7 @@ package struct AdminClient: Sendable {
     }
 
     /// Fetches `/v1/additions`, the backends that operators added to or removed from pools.
-    package func additions() throws(AdminClientError) -> [BackendListOverrideReport] {
+    package func backendListOverrides() throws(AdminClientError) -> [BackendListOverrideReport] {
         try decode(BackendListOverridesDocument.self, from: get("/v1/additions")).additions
     }
 
@@ -78,7 +78,7 @@ package struct AdminClient: Sendable {
 
     /// Removes all overrides of a backend.
     package func removeOverrides(pool: String, backend: String) throws(AdminClientError) {
-        let body = OverrideRoutes.bytes(pool: pool, backend: backend)
+        let body = OverrideRoutes.encodeBody(pool: pool, backend: backend)
         _ = try self.body(of: exchange(command: "DELETE", "/v1/decisions", body))
     }
 
@@ -202,17 +202,19 @@ package struct AdminClient: Sendable {
                 let more = try socket.receive()
                 guard !more.isEmpty else { break }
                 bytes += more
-                guard bytes.count <= Self.responseSizeMax else { throw invalid("the response is too large") }
+                guard bytes.count <= Self.maxResponseSize else {
+                    throw invalidResponseError("the response is too large")
+                }
             }
             return try AdminResponse(bytes)
         } catch let failure as BlockingSocket.Failure {
             throw .unreachable(address: endpoint.text, reason: failure.message)
         } catch let failure as AdminResponse.Failure {
-            throw invalid(failure.message)
+            throw invalidResponseError(failure.message)
         } catch let error as AdminClientError {
             throw error
         } catch {
-            throw invalid("\(error)")
+            throw invalidResponseError("\(error)")
         }
     }
 
@@ -228,11 +230,11 @@ package struct AdminClient: Sendable {
         do {
             return try JSONDocument.decode(type, from: bytes)
         } catch {
-            throw invalid("unexpected JSON structure")
+            throw invalidResponseError("unexpected JSON structure")
         }
     }
 
-    func invalid(_ reason: String) -> AdminClientError {
+    func invalidResponseError(_ reason: String) -> AdminClientError {
         .invalidResponse(address: endpoint.text, reason: reason)
     }
 }

@@ -5,10 +5,10 @@ import NIOHTTP1
 /// `GET`, `POST` and `DELETE` of `/v1/bans`.
 enum BanRoutes {
     static let path = "/v1/bans"
-    private static let sample = #"{"client": "192.0.2.7", "expires": "1h"}"#
+    private static let exampleBody = #"{"client": "192.0.2.7", "expires": "1h"}"#
 
     static func all(_ admin: any BanAdmin) -> [RouteTable.Entry] {
-        let list = RouteTable.Entry(method: .GET, path: .exactly(path), use: .clientData) { request in
+        let list = RouteTable.Entry(method: .GET, path: .exactly(path), accessLevel: .clientData) { request in
             let query = try Query(request.query, keys: ["client", "most"])
             let most = min(query["most"].flatMap { Int($0) } ?? 1_000, 50_000)
             guard let report = await admin.report(client: query["client"], most: max(0, most)) else {
@@ -24,7 +24,7 @@ enum BanRoutes {
                 CommandRoutes.command(method, .exactly(path)) { request in
                     let banRequest = try parseBanRequest(request)
                     let outcome = await admin.execute(banRequest)
-                    try CommandRoutes.check(outcome)
+                    try CommandRoutes.throwIfFailed(outcome)
                     var report = await admin.report(client: banRequest.client, most: 1) ?? BansDocument()
                     report.persistenceError = outcome.persistenceError
                     return try .json(report)
@@ -35,13 +35,13 @@ enum BanRoutes {
     private static func parseBanRequest(_ request: ControlRequest) throws(CommandBody.ParseError) -> BanRequest {
         let isBan = request.method == .POST
         let keys = isBan ? ["client", "expires", "limit", "reason", "from"] : ["client"]
-        let object = try CommandBody.read(request.body, keys: keys, sample: sample)
+        let object = try CommandBody.parseObject(request.body, keys: keys, sample: exampleBody)
         guard case .string(let client)? = object["client"] else {
-            throw .init(message: "'client' is missing; send an object such as \(sample)")
+            throw .init(message: "'client' is missing; send an object such as \(exampleBody)")
         }
         var banRequest = BanRequest(
             client: client,
-            duration: isBan ? try CommandBody.expiry(object["expires"] ?? .string("1h")) : nil
+            duration: isBan ? try CommandBody.parseExpiry(object["expires"] ?? .string("1h")) : nil
         )
         switch object["limit"] {
         case nil, .null: break
@@ -52,7 +52,7 @@ enum BanRoutes {
         if case .string(let address)? = object["from"] { banRequest.operatorAddresses.append(address) }
         // The dashboard may be served through an Apus listener.
         let forwarded = request.headers[canonicalForm: "X-Forwarded-For"].map(String.init)
-        banRequest.operatorAddresses += forwarded + [request.peer].compactMap(\.self)
+        banRequest.operatorAddresses += forwarded + [request.peerAddress].compactMap(\.self)
         return banRequest
     }
 
@@ -112,8 +112,9 @@ extension ReportFormatter {
         ])
         for ban in report.bans {
             table.add([
-                ban.client, ban.limit.map { "limited to \($0)/min" } ?? "banned", uptime(seconds: ban.until - now),
-                uptime(seconds: now - ban.since), ban.origin, ban.reason,
+                ban.client, ban.limit.map { "limited to \($0)/min" } ?? "banned",
+                formatDuration(seconds: ban.until - now),
+                formatDuration(seconds: now - ban.since), ban.origin, ban.reason,
             ])
         }
         var lines = report.count == 0 ? ["no bans"] : table.lines

@@ -26,7 +26,7 @@ extension ReportFormatter {
     }
 
     /// Formats the top lists of `apus top` for a terminal width, each as a title followed by rows.
-    package static func lists(_ top: TopReport, columns: Int) -> [[String]] {
+    package static func topLists(_ top: TopReport, columns: Int) -> [[String]] {
         [("CLIENT", top.clients), ("PATH", top.paths), ("FAILURE", top.failures)].filter { !$1.rows.isEmpty }.map {
             title,
             list in

@@ -11,14 +11,14 @@ enum RequestRoutes {
 
     static func all(_ inspector: any RequestInspector) -> [RouteTable.Entry] {
         [
-            .init(method: .GET, path: .exactly(paths.requests), use: .clientData) { request in
+            .init(method: .GET, path: .exactly(paths.requests), accessLevel: .clientData) { request in
                 let sample = await inspector.requests(try filter(request.query))
                 guard !sample.isRejected else {
                     throw Rejection(.serviceUnavailable, "too many clients are tailing requests; stop one")
                 }
                 return try .json(sample)
             },
-            .init(method: .GET, path: .exactly(paths.top), use: .clientData) { request in
+            .init(method: .GET, path: .exactly(paths.top), accessLevel: .clientData) { request in
                 let most = try Query(request.query, keys: ["most"])["most"].flatMap { Int($0) } ?? 10
                 return try .json(await inspector.top(most: min(max(most, 1), 100)))
             },

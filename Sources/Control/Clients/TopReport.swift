@@ -38,14 +38,16 @@ package struct TopReport: Sendable, Equatable, Codable {
     package var paths: List
     package var failures: List
     /// Live members whose requests are not included.
-    package var missing: [String]
+    package var missingMembers: [String]
 
-    private enum CodingKeys: String, CodingKey { case minutes, requests, clients, paths, failures, missing }
+    private enum CodingKeys: String, CodingKey {
+        case minutes, requests, clients, paths, failures, missingMembers = "missing"
+    }
 
     /// Creates a report with at most `most` rows per list.
-    package init(_ top: TopTrafficHistory, missing: [String], most: Int) {
+    package init(_ top: TopTrafficHistory, missingMembers: [String], most: Int) {
         let sum = top.minutes.reduce(into: TopTraffic()) { $0.add($1) }
-        (requests, self.missing) = (sum.requests, missing)
+        (requests, self.missingMembers) = (sum.requests, missingMembers)
         (clients, paths, failures) = (
             List(sum.clients, most: most), List(sum.paths, most: most), List(sum.failures, most: most)
         )

@@ -6,7 +6,7 @@ enum AdminPathSegment {
     static let decodingError = CommandBody.ParseError(message: "the path must be UTF-8, percent-encoded (%25 for %)")
 
     /// Percent-encodes everything except letters, digits and `-._~`.
-    static func encoded(_ name: String) -> String { PercentEncoding.escaped(name.utf8) }
+    static func encoded(_ name: String) -> String { PercentEncoding.encodeURLComponent(name.utf8) }
 
     /// Decodes a name, or returns nil if it is not percent-encoded UTF-8.
     static func decoded(_ text: Substring) -> String? {

@@ -4,18 +4,18 @@ import ApusConfiguration
 ///
 /// `POST /v1/pools/{pool}/backends` adds one, `DELETE /v1/pools/{pool}/backends/{backend}` removes one.
 enum BackendListCommandBody {
-    private static let sample = #"{"address": "10.0.1.10:8000"}"#
-    private static let weights = 0...256
+    private static let exampleBody = #"{"address": "10.0.1.10:8000"}"#
+    private static let weightRange = 0...256
 
     /// The body of the command that adds a backend.
-    static func addition(_ bytes: [UInt8], to pool: String) throws(CommandBody.ParseError) -> BackendListCommand {
-        let object = try CommandBody.read(bytes, keys: ["address", "weight", "expires"], sample: sample)
+    static func parseAddition(_ bytes: [UInt8], to pool: String) throws(CommandBody.ParseError) -> BackendListCommand {
+        let object = try CommandBody.parseObject(bytes, keys: ["address", "weight", "expires"], sample: exampleBody)
         guard case .string(let address)? = object["address"] else {
-            throw CommandBody.ParseError(message: "address is missing; send an object such as \(sample)")
+            throw CommandBody.ParseError(message: "address is missing; send an object such as \(exampleBody)")
         }
         var weight: Int?
         if let value = object["weight"] {
-            guard case .integer(let number) = value, weights.contains(number) else {
+            guard case .integer(let number) = value, weightRange.contains(number) else {
                 throw CommandBody.ParseError(message: "weight must be 0 to 256")
             }
             weight = number
@@ -29,8 +29,11 @@ enum BackendListCommandBody {
     }
 
     /// The body of the command that removes a backend; it may be missing.
-    static func removal(_ bytes: [UInt8], of path: BackendPath) throws(CommandBody.ParseError) -> BackendListCommand {
-        let object = bytes.isEmpty ? [:] : try CommandBody.read(bytes, keys: ["expires"], sample: #"{"expires": "1h"}"#)
+    static func parseRemoval(_ bytes: [UInt8], of path: BackendPath) throws(CommandBody.ParseError)
+        -> BackendListCommand
+    {
+        let object =
+            bytes.isEmpty ? [:] : try CommandBody.parseObject(bytes, keys: ["expires"], sample: #"{"expires": "1h"}"#)
         return BackendListCommand(
             pool: path.pool,
             backend: path.backend,
@@ -49,7 +52,7 @@ enum BackendListCommandBody {
 
     private static func expiry(in object: [String: JSONValue]) throws(CommandBody.ParseError) -> Duration? {
         guard let value = object["expires"] else { return nil }
-        return try CommandBody.expiry(value)
+        return try CommandBody.parseExpiry(value)
     }
 
     /// Keys without a value are left out.

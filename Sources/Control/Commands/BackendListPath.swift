@@ -4,17 +4,19 @@ enum BackendListPath {
     private static let suffix = "/backends"
 
     /// Whether a path matches the pattern, without validating the name.
-    static func matches(_ path: String) -> Bool { part(of: path) != nil }
+    static func matches(_ path: String) -> Bool { poolSegment(of: path) != nil }
 
     static func text(_ pool: String) -> String { prefix + AdminPathSegment.encoded(pool) + suffix }
 
     /// The pool's name in a path that matches.
     static func pool(in path: String) throws(CommandBody.ParseError) -> String {
-        guard let name = part(of: path).flatMap(AdminPathSegment.decoded) else { throw AdminPathSegment.decodingError }
+        guard let name = poolSegment(of: path).flatMap(AdminPathSegment.decoded) else {
+            throw AdminPathSegment.decodingError
+        }
         return name
     }
 
-    private static func part(of path: String) -> Substring? {
+    private static func poolSegment(of path: String) -> Substring? {
         guard path.hasPrefix(prefix), path.hasSuffix(suffix) else { return nil }
         let name = path.dropFirst(prefix.count).dropLast(suffix.count)
         return name.isEmpty || name.contains("/") ? nil : name

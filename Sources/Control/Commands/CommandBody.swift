@@ -9,23 +9,23 @@ enum CommandBody {
         var message: String
     }
 
-    private static let weights = 0...256
+    private static let weightRange = 0...256
     /// The allowed lifetime of an expiring override.
     ///
     /// A longer override should be permanent.
     private static let expiryRange = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
 
     /// The body of `PUT /v1/pools/{pool}/backends/{backend}`.
-    static func command(_ bytes: [UInt8], about path: BackendPath) throws(ParseError) -> BackendCommand {
-        let object = try read(
+    static func parseBackendCommand(_ bytes: [UInt8], about path: BackendPath) throws(ParseError) -> BackendCommand {
+        let object = try parseObject(
             bytes,
             keys: ["weight", "drain", "expires", "keep"],
             sample: #"{"weight": 2} or {"drain": true}"#
         )
         let change: BackendCommand.Change
         switch (object["weight"], object["drain"]) {
-        case (let value?, nil): change = .weight(try weight(value))
-        case (nil, let value?): change = .drain(try bool(value, key: "drain"))
+        case (let value?, nil): change = .weight(try parseWeight(value))
+        case (nil, let value?): change = .drain(try parseBool(value, key: "drain"))
         default: throw ParseError(message: "must have exactly one of 'weight' and 'drain'")
         }
         var command = BackendCommand(pool: path.pool, backend: path.backend, change: change)
@@ -34,8 +34,8 @@ enum CommandBody {
                 message: "'expires' and 'keep' require a weight or drain: true; omit them when clearing an override"
             )
         }
-        if let value = object["expires"] { command.expires = try expiry(value) }
-        if let value = object["keep"] { command.survivesRemoval = try bool(value, key: "keep") }
+        if let value = object["expires"] { command.expires = try parseExpiry(value) }
+        if let value = object["keep"] { command.survivesRemoval = try parseBool(value, key: "keep") }
         guard command.expires == nil || !command.survivesRemoval else {
             throw ParseError(message: "'expires' and 'keep' are mutually exclusive")
         }
@@ -43,21 +43,21 @@ enum CommandBody {
     }
 
     /// The body of `PUT /v1/node`: whether to drain.
-    static func drain(_ bytes: [UInt8]) throws(ParseError) -> Bool {
+    static func parseNodeDrain(_ bytes: [UInt8]) throws(ParseError) -> Bool {
         let sample = #"{"drain": true}"#
-        guard let value = try read(bytes, keys: ["drain"], sample: sample)["drain"] else {
+        guard let value = try parseObject(bytes, keys: ["drain"], sample: sample)["drain"] else {
             throw ParseError(message: "must be an object such as \(sample)")
         }
-        return try bool(value, key: "drain")
+        return try parseBool(value, key: "drain")
     }
 
     /// Checks that a body is empty or an empty object.
     static func checkEmpty(_ bytes: [UInt8]) throws(ParseError) {
-        if !bytes.isEmpty { _ = try read(bytes, keys: [], sample: "{}") }
+        if !bytes.isEmpty { _ = try parseObject(bytes, keys: [], sample: "{}") }
     }
 
     /// Encodes a backend command as a JSON request body.
-    static func bytes(_ command: BackendCommand) -> String {
+    static func encode(_ command: BackendCommand) -> String {
         let change =
             switch command.change {
             case .weight(let weight): "\"weight\": \(weight.map(String.init) ?? "null")"
@@ -68,12 +68,13 @@ enum CommandBody {
     }
 
     /// Encodes a node drain command as a JSON request body.
-    static func bytes(drain isDraining: Bool) -> String { "{\"drain\": \(isDraining)}" }
+    static func encode(drain isDraining: Bool) -> String { "{\"drain\": \(isDraining)}" }
 
     /// Parses an object and rejects unknown keys.
     ///
     /// `sample` is the example shown in errors.
-    static func read(_ bytes: [UInt8], keys: [String], sample: String) throws(ParseError) -> [String: JSONValue] {
+    static func parseObject(_ bytes: [UInt8], keys: [String], sample: String) throws(ParseError) -> [String: JSONValue]
+    {
         let value: JSONValue
         do {
             value = try JSONDocument.decode(JSONValue.self, from: bytes)
@@ -92,21 +93,21 @@ enum CommandBody {
         return object
     }
 
-    private static func weight(_ value: JSONValue) throws(ParseError) -> Int? {
+    private static func parseWeight(_ value: JSONValue) throws(ParseError) -> Int? {
         switch value {
         case .null: return nil
-        case .integer(let weight) where weights.contains(weight): return weight
+        case .integer(let weight) where weightRange.contains(weight): return weight
         default: throw ParseError(message: "weight must be 0 to 256, or null for the configured one")
         }
     }
 
-    private static func bool(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
+    private static func parseBool(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
         guard case .bool(let value) = value else { throw ParseError(message: "\(key) must be true or false") }
         return value
     }
 
     /// Parses the `expires` duration.
-    static func expiry(_ value: JSONValue) throws(ParseError) -> Duration {
+    static func parseExpiry(_ value: JSONValue) throws(ParseError) -> Duration {
         guard case .string(let text) = value, let duration = Duration(text: text), expiryRange.contains(duration) else {
             let range = "\(expiryRange.lowerBound.text) to \(expiryRange.upperBound.text)"
             throw ParseError(message: "expires must be a duration such as \"30m\" or \"1h\", \(range)")

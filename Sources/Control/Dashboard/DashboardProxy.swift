@@ -65,7 +65,7 @@ extension DashboardProxy.Forwarder {
 
         """
 
-    private static let reports: [String] = [
+    private static let reportPaths: [String] = [
         "/v1/cluster", "/v1/cluster/history", BanRoutes.path, RequestRoutes.paths.requests, RequestRoutes.paths.top,
     ]
 
@@ -92,12 +92,12 @@ extension DashboardProxy.Forwarder {
         case .GET where path == "/v1/cluster/events":
             let first = await send(.GET, "/v1/cluster\(query)")
             guard first.status == .ok else { return first }
-            return .events(first) {
+            return .eventStream(first) {
                 let next = await self.send(.GET, "/v1/cluster\(query)")
                 // After an error the dashboard reconnects and receives the error as a response.
                 return next.status == .ok ? next.body : nil
             }
-        case .GET where Self.reports.contains(path):
+        case .GET where Self.reportPaths.contains(path):
             return await send(.GET, path + query)
         case .GET:
             guard var file = DashboardAsset.all.first(where: { $0.path == path }) else { break }

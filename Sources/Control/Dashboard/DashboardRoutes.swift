@@ -10,16 +10,19 @@ enum DashboardRoutes {
     /// The maximum number of event stream clients.
     ///
     /// Each one makes the node query the cluster once per second.
-    private static let watchersMax = 32
+    private static let maxWatchers = 32
 
     static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
-        let watchers = WatcherSlots(max: watchersMax)
+        let watchers = DashboardClientLimiter(max: maxWatchers)
         let files = DashboardAsset.all.map { file in
-            RouteTable.Entry(method: .GET, path: .exactly(file.path), use: .dashboardAsset) { _ in .asset(file) }
+            RouteTable.Entry(method: .GET, path: .exactly(file.path), accessLevel: .dashboardAsset) { _ in .asset(file)
+            }
         }
         return files + [
-            .init(method: .GET, path: .exactly("/v1/cluster"), use: .report) { try await overview($0, sources) },
-            .init(method: .GET, path: .exactly("/v1/cluster/history"), use: .report) { request in
+            .init(method: .GET, path: .exactly("/v1/cluster"), accessLevel: .report) {
+                try await overview($0, sources)
+            },
+            .init(method: .GET, path: .exactly("/v1/cluster/history"), accessLevel: .report) { request in
                 let query = try Query(request.query, keys: ["member", "pool", "backend", "after"])
                 let parameters = TimeSeriesQuery(
                     member: query["member"],
@@ -28,13 +31,13 @@ enum DashboardRoutes {
                 )
                 return try .json(TimeSeriesDocument(await sources.timeSeries(parameters)))
             },
-            .init(method: .GET, path: .exactly("/v1/cluster/events"), use: .report) { request in
+            .init(method: .GET, path: .exactly("/v1/cluster/events"), accessLevel: .report) { request in
                 try checkSameOrigin(request)
-                guard let slot = watchers.take() else {
-                    throw Rejection(.serviceUnavailable, "\(watchersMax) dashboards are open on this node; close one")
+                guard let slot = watchers.acquire() else {
+                    throw Rejection(.serviceUnavailable, "\(maxWatchers) dashboards are open on this node; close one")
                 }
                 let first = try await overview(request, sources)
-                return .events(first) {
+                return .eventStream(first) {
                     // Hold the slot for as long as the stream is open.
                     withExtendedLifetime(slot) {}
                     return (try? await overview(request, sources))?.body
@@ -76,25 +79,25 @@ enum DashboardRoutes {
 /// Limits concurrent clients.
 ///
 /// A slot is released when it is deinitialized.
-private final class WatcherSlots: Sendable {
+private final class DashboardClientLimiter: Sendable {
     final class Slot: Sendable {
-        let slots: WatcherSlots
+        let limiter: DashboardClientLimiter
 
-        init(_ slots: WatcherSlots) { self.slots = slots }
+        init(_ limiter: DashboardClientLimiter) { self.limiter = limiter }
 
-        deinit { slots.taken.withLock { $0 -= 1 } }
+        deinit { limiter.clientCount.withLock { $0 -= 1 } }
     }
 
     private let max: Int
-    private let taken = Mutex(0)
+    private let clientCount = Mutex(0)
 
     init(max: Int) { self.max = max }
 
     /// Acquires a slot, or returns nil if none is free.
-    func take() -> Slot? {
-        let isFree = taken.withLock { taken in
-            guard taken < max else { return false }
-            taken += 1
+    func acquire() -> Slot? {
+        let isFree = clientCount.withLock { clientCount in
+            guard clientCount < max else { return false }
+            clientCount += 1
             return true
         }
         return isFree ? Slot(self) : nil

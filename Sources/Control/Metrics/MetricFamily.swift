@@ -77,7 +77,7 @@ package struct Metric<Record>: Sendable {
     }
 
     /// Defines a floating-point gauge.
-    package static func real(
+    package static func doubleGauge(
         _ name: String,
         _ help: String,
         _ value: @escaping @Sendable (Record) -> Double?

@@ -13,10 +13,10 @@ package enum ProcessMetrics {
                 samples: [.init([.init("version", BuildInfo.version), .init("build", BuildInfo.build)], .integer(1))]
             )
         ]
-        if let stat = text(of: "/proc/self/stat").flatMap(ProcessStat.init(line:)) {
+        if let stat = contents(of: "/proc/self/stat").flatMap(ProcessStat.init(line:)) {
             families += statFamilies(stat)
         }
-        if let count = openDescriptors() {
+        if let count = openDescriptorCount() {
             families.append(gauge("open_fds", "Open file descriptors.", .integer(count)))
         }
         var limit = rlimit()
@@ -52,19 +52,19 @@ package enum ProcessMetrics {
 
     /// Seconds since the epoch at which the host started.
     private static func bootTime() -> Int? {
-        text(of: "/proc/stat")?
+        contents(of: "/proc/stat")?
             .split(separator: "\n")
             .first { $0.hasPrefix("btime ") }
             .flatMap { Int($0.dropFirst("btime ".count)) }
     }
 
     /// Reads a `/proc` file, or returns nil on failure.
-    private static func text(of path: String) -> String? {
+    private static func contents(of path: String) -> String? {
         // `/proc/stat` of a host with hundreds of cores stays below a MiB.
         (try? FileContents(path: path, maxSize: 1 << 20)).map { String(decoding: $0.bytes, as: UTF8.self) }
     }
 
-    private static func openDescriptors() -> Int? {
+    private static func openDescriptorCount() -> Int? {
         guard let directory = opendir("/proc/self/fd") else { return nil }
         defer { closedir(directory) }
         var count = 0

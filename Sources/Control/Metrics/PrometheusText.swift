@@ -25,7 +25,7 @@ package enum PrometheusText {
         case .integer(let value):
             appendLine(name, sample.labels, value.description, to: &text)
         case .real(let value):
-            appendLine(name, sample.labels, number(value), to: &text)
+            appendLine(name, sample.labels, format(value), to: &text)
         case .histogram(let histogram):
             append(histogram, of: name, labels: sample.labels, to: &text)
         }
@@ -40,10 +40,10 @@ package enum PrometheusText {
         var cumulative = 0
         for (bound, count) in zip(histogram.bounds + [.infinity], histogram.counts) {
             cumulative += count
-            let bucketLabels = labels + [.init("le", number(bound))]
+            let bucketLabels = labels + [.init("le", format(bound))]
             appendLine("\(name)_bucket", bucketLabels, cumulative.description, to: &text)
         }
-        appendLine("\(name)_sum", labels, number(histogram.sum), to: &text)
+        appendLine("\(name)_sum", labels, format(histogram.sum), to: &text)
         appendLine("\(name)_count", labels, cumulative.description, to: &text)
     }
 
@@ -65,7 +65,7 @@ package enum PrometheusText {
     }
 
     /// Formats a number for Go's ParseFloat, which differs from Swift only in the names of special values.
-    private static func number(_ value: Double) -> String {
+    private static func format(_ value: Double) -> String {
         if value.isNaN { return "NaN" }
         if value.isInfinite { return value < 0 ? "-Inf" : "+Inf" }
         if let whole = Int(exactly: value), whole.magnitude < 1 << 53 { return whole.description }

@@ -46,9 +46,9 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
     /// All known members, sorted by name.
     package var members: [MemberReport] = []
     /// Live members that did not respond, so their statistics are missing.
-    package var unresponsive: [String] = []
+    package var unresponsiveMembers: [String] = []
     /// Live members whose release is too old to report statistics.
-    package var outdated: [String] = []
+    package var outdatedMembers: [String] = []
     package var report = NodeReport()
     /// Nil before the first rollout.
     package var rollouts: RolloutsDocument?
@@ -65,8 +65,8 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
         try json.optional("member", &member)
         try json.optional("cluster", &cluster)
         try json.value("members", &members)
-        try json.value("silent", &unresponsive)
-        try json.value("older", &outdated)
+        try json.value("silent", &unresponsiveMembers)
+        try json.value("older", &outdatedMembers)
         try json.optional("commands_refused", &commandRejectionReason)
         try json.optional("rollouts", &rollouts)
         try json.optional("shows_clients", &allowsClientData)

@@ -10,11 +10,11 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     /// Whether seeds are configured but no other member is known to be alive.
     ///
     /// Nil if not reported.
-    package var alone: Bool?
+    package var isAlone: Bool?
     /// Whether the node is alone although some seeds are on other hosts or cannot be resolved.
     ///
     /// Nil if not reported.
-    package var cutOff: Bool?
+    package var isIsolated: Bool?
     /// The gossip protocol version that all live members support.
     ///
     /// Nil from releases without protocol versions.
@@ -58,8 +58,8 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
         keyID: String?,
         insecure: Bool,
         joined: Bool,
-        alone: Bool? = nil,
-        cutOff: Bool? = nil,
+        isAlone: Bool? = nil,
+        isIsolated: Bool? = nil,
         protocolNumber: Int? = nil,
         missingSeeds: [PeerProblem]? = nil,
         blockedMembers: [PeerProblem]? = nil
@@ -68,8 +68,8 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
         self.keyID = keyID
         self.insecure = insecure
         self.joined = joined
-        self.alone = alone
-        self.cutOff = cutOff
+        self.isAlone = isAlone
+        self.isIsolated = isIsolated
         self.protocolNumber = protocolNumber
         self.missingSeeds = missingSeeds
         self.blockedMembers = blockedMembers
@@ -80,8 +80,8 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
         try json.nullable("key_id", &keyID)
         try json.value("insecure", &insecure)
         try json.value("joined", &joined)
-        try json.nullable("alone", &alone)
-        try json.nullable("cut_off", &cutOff)
+        try json.nullable("alone", &isAlone)
+        try json.nullable("cut_off", &isIsolated)
         try json.nullable("protocol", &protocolNumber)
         try json.optional("missing_seeds", &missingSeeds)
         try json.optional("blocked_members", &blockedMembers)

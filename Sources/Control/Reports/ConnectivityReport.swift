@@ -64,15 +64,15 @@ package struct ConnectivityReport: Sendable, Equatable, Codable {
     /// All checked members including the responding node, sorted by name.
     package var members: [Member]
     /// The number of paths on which both UDP and TCP get through.
-    package var passing: Int
+    package var passingPathCount: Int
     /// The paths from responding members that did not pass.
     package var failedPaths: [FailedPath]
 
-    private enum CodingKeys: String, CodingKey { case members, passing, failedPaths = "faults" }
+    private enum CodingKeys: String, CodingKey { case members, passingPathCount = "passing", failedPaths = "faults" }
 
-    package init(members: [Member], passing: Int, failedPaths: [FailedPath]) {
+    package init(members: [Member], passingPathCount: Int, failedPaths: [FailedPath]) {
         self.members = members
-        self.passing = passing
+        self.passingPathCount = passingPathCount
         self.failedPaths = failedPaths
     }
 

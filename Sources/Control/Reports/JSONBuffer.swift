@@ -19,17 +19,17 @@ struct JSONBuffer {
     }
 
     private(set) var bytes: [UInt8] = []
-    private var open: [OpenContainer] = []
+    private var openContainers: [OpenContainer] = []
     /// The members of all open objects.
     private var members: [Member] = []
 
     /// The number of open objects and arrays.
-    var depth: Int { open.count }
+    var depth: Int { openContainers.count }
 
     // MARK: Objects and arrays
 
     mutating func begin(isObject: Bool) {
-        open.append(OpenContainer(isObject: isObject, start: bytes.count, firstMember: members.count))
+        openContainers.append(OpenContainer(isObject: isObject, start: bytes.count, firstMember: members.count))
         bytes.append(UInt8(ascii: isObject ? "{" : "["))
     }
 
@@ -50,21 +50,23 @@ struct JSONBuffer {
     /// The caller must write the value next.
     mutating func beginElement(depth: Int) {
         end(downTo: depth)
-        if bytes.count > open[depth - 1].start + 1 { bytes.append(UInt8(ascii: ",")) }
+        if bytes.count > openContainers[depth - 1].start + 1 { bytes.append(UInt8(ascii: ",")) }
     }
 
     /// Closes open containers until `depth` remain.
     mutating func end(downTo depth: Int) {
-        precondition(depth <= open.count, "a container was used after its parent")
-        while let last = open.last, open.count > depth {
+        precondition(depth <= openContainers.count, "a container was used after its parent")
+        while let last = openContainers.last, openContainers.count > depth {
             if last.isObject { endObject(last) } else { bytes.append(UInt8(ascii: "]")) }
-            open.removeLast()
+            openContainers.removeLast()
         }
     }
 
     /// Ends the latest member of the innermost object.
     private mutating func endMember() {
-        if let last = open.last, members.count > last.firstMember { members[members.count - 1].end = bytes.count }
+        if let last = openContainers.last, members.count > last.firstMember {
+            members[members.count - 1].end = bytes.count
+        }
     }
 
     /// Sorts an object's members by key and closes the object.

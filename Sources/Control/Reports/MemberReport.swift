@@ -24,7 +24,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
     /// Seconds since the member died or left.
     ///
     /// Nil if it is alive, or if not reported.
-    package var goneSeconds: Double?
+    package var secondsSinceDeparture: Double?
     /// Whether the member is reachable only over TCP, which suggests that UDP is blocked.
     package var tcpOnly = false
     /// The member's gossip protocol version, or nil until it has reported one.
@@ -58,7 +58,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
         inFlight: Int,
         requestsPerSecond: Double = 0,
         ageSeconds: Double?,
-        goneSeconds: Double? = nil,
+        secondsSinceDeparture: Double? = nil,
         tcpOnly: Bool = false,
         protocolNumber: Int? = nil,
         isLocal: Bool = false
@@ -76,7 +76,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
         self.inFlight = inFlight
         self.requestsPerSecond = requestsPerSecond
         self.ageSeconds = ageSeconds
-        self.goneSeconds = goneSeconds
+        self.secondsSinceDeparture = secondsSinceDeparture
         self.tcpOnly = tcpOnly
         self.protocolNumber = protocolNumber
         self.isLocal = isLocal
@@ -96,7 +96,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
         try json.value("in_flight", &inFlight)
         try json.value("requests_per_second", &requestsPerSecond)
         try json.nullable("age_seconds", &ageSeconds)
-        try json.nullable("gone_seconds", &goneSeconds)
+        try json.nullable("gone_seconds", &secondsSinceDeparture)
         try json.value("tcp_only", &tcpOnly)
         try json.nullable("protocol", &protocolNumber)
         try json.value("self", &isLocal)

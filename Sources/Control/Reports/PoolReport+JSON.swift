@@ -37,12 +37,12 @@ extension PoolReport {
     }
 
     /// The maximum number of down backends to list.
-    private static var downBackendsMax: Int { 3 }
+    private static var maxDownBackends: Int { 3 }
 
     /// A summary for a pool whose backends are omitted: the first few that are down, then the one with the highest
     /// failure rate.
     private var failingBackends: [FailingBackend]? {
-        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.downBackendsMax)
+        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.maxDownBackends)
         let worst = backends.lazy.filter { $0.state != .down && $0.traffic.failuresPerSecond > 0 }
             .max { $0.traffic.failuresPerSecond < $1.traffic.failuresPerSecond }
         let all = Array(down) + [worst].compactMap(\.self)

@@ -15,7 +15,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
     /// The number of in-flight exchanges.
     package var inFlight = 0
     /// The number of live members including this node, which is 1 on a standalone node.
-    package var members = 0
+    package var memberCount = 0
     /// Nil on a standalone node.
     package var cluster: ClusterStatus?
     /// The listeners with the addresses they are bound to.
@@ -45,7 +45,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         readiness: ReadinessReport,
         uptimeSeconds: Double,
         inFlight: Int,
-        members: Int,
+        memberCount: Int,
         cluster: ClusterStatus? = nil,
         listeners: [ListenerAddress]
     ) {
@@ -57,7 +57,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         self.checks = readiness.checks
         self.uptimeSeconds = uptimeSeconds
         self.inFlight = inFlight
-        self.members = members
+        self.memberCount = memberCount
         self.cluster = cluster
         self.listeners = listeners
     }
@@ -71,7 +71,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         try json.value("checks", &checks)
         try json.value("uptime_seconds", &uptimeSeconds)
         try json.value("in_flight", &inFlight)
-        try json.value("members", &members)
+        try json.value("members", &memberCount)
         try json.nullable("cluster", &cluster)
         try json.value("listeners", &listeners)
     }

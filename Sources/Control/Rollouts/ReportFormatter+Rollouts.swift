@@ -7,10 +7,10 @@ extension ReportFormatter {
         for (index, rollout) in report.rollouts.enumerated() {
             let isSuperseded =
                 index > 0 && (rollout.state == "running" || report.rollouts[index - 1].number == rollout.number)
-            let mark = rollout.number == report.settled && !isSuperseded ? " *" : ""
+            let mark = rollout.number == report.stableRevision && !isSuperseded ? " *" : ""
             rollouts.add([
                 "\(rollout.number)\(mark)", isSuperseded ? "superseded" : rollout.state,
-                uptime(seconds: max(0, now - rollout.began)), rollout.by ?? "", rollout.note ?? "",
+                formatDuration(seconds: max(0, now - rollout.startedAt)), rollout.author ?? "", rollout.note ?? "",
             ])
         }
         var members = TextTable([("NODE", .left), ("HOST", .left), ("SERVES", .left), ("", .left)])

@@ -5,41 +5,44 @@ package struct RolloutReport: Sendable, Equatable, Codable {
     package struct Step: Sendable, Equatable, Codable {
         package var hosts: [String]
         /// The step's start time, or nil if it has not started.
-        package var began: Double?
+        package var startedAt: Double?
 
-        private enum CodingKeys: String, CodingKey { case hosts, began }
+        private enum CodingKeys: String, CodingKey { case hosts, startedAt = "began" }
     }
 
     package var id: String
     package var number: Int
     package var hash: String
     /// The revision that hosts served before this rollout.
-    package var base: Int?
+    package var baseRevision: Int?
     /// `running`, `done`, `abandoned` or `rejected`.
     package var state: String
     package var steps: [Step]
-    package var began: Double
-    package var ended: Double?
+    package var startedAt: Double
+    package var endedAt: Double?
     /// The author.
     ///
     /// It is omitted with `note` and `reasons` for callers without rollout access, because errors quote the
     /// configuration.
-    package var by: String?
+    package var author: String?
     package var note: String?
     package var reasons: [String]?
 
     private enum CodingKeys: String, CodingKey {
-        case id, number, hash, base, state, steps, began, ended, by, note, reasons
+        case id, number, hash, baseRevision = "base", state, steps, startedAt = "began", endedAt = "ended", author =
+            "by", note, reasons
     }
 
     package init(_ rollout: Rollout) {
         func seconds(_ time: UInt64) -> Double? { time == 0 ? nil : Double(time) / 1_000 }
-        (id, number, hash, base) = (
-            String(rollout.id, radix: 16), rollout.revision.number, rollout.revision.hash, rollout.base?.number
+        (id, number, hash, baseRevision) = (
+            String(rollout.id, radix: 16), rollout.revision.number, rollout.revision.hash, rollout.baseRevision?.number
         )
-        (state, steps) = (rollout.state.rawValue, rollout.steps.map { Step(hosts: $0.hosts, began: seconds($0.began)) })
-        (began, ended) = (seconds(rollout.times.began) ?? 0, seconds(rollout.times.ended))
-        (by, note, reasons) = (rollout.options.author, rollout.options.note, rollout.reasons)
+        (state, steps) = (
+            rollout.state.rawValue, rollout.steps.map { Step(hosts: $0.hosts, startedAt: seconds($0.startedAt)) }
+        )
+        (startedAt, endedAt) = (seconds(rollout.times.began) ?? 0, seconds(rollout.times.ended))
+        (author, note, reasons) = (rollout.options.author, rollout.options.note, rollout.reasons)
     }
 }
 
@@ -83,7 +86,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     /// The rollouts, starting with the current one.
     package var rollouts: [RolloutReport]
     /// The revision served by hosts that no running rollout has reached.
-    package var settled: Int?
+    package var stableRevision: Int?
     package var members: [Member]
     /// A description of what the running rollout is waiting for.
     package var progress: String?
@@ -92,11 +95,11 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     /// Set only in command responses.
     package var id: String?
 
-    private enum CodingKeys: String, CodingKey { case rollouts, settled, members, progress, id }
+    private enum CodingKeys: String, CodingKey { case rollouts, stableRevision = "settled", members, progress, id }
 
     package init(_ history: RolloutHistory, members: [Member], progress: String?) {
-        (rollouts, settled, self.members, self.progress) = (
-            history.rollouts.map(RolloutReport.init), history.stable?.number, members, progress
+        (rollouts, stableRevision, self.members, self.progress) = (
+            history.rollouts.map(RolloutReport.init), history.stableRevision?.number, members, progress
         )
     }
 
@@ -104,7 +107,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     package var redacted: Self {
         var plain = self
         for index in rollouts.indices {
-            (plain.rollouts[index].by, plain.rollouts[index].note, plain.rollouts[index].reasons) = (nil, nil, nil)
+            (plain.rollouts[index].author, plain.rollouts[index].note, plain.rollouts[index].reasons) = (nil, nil, nil)
         }
         for index in members.indices { plain.members[index].errors = nil }
         return plain
@@ -132,7 +135,7 @@ package struct RolloutCommandError: Error {
 package protocol RolloutAdmin: Sendable {
     func report() async -> RolloutsDocument
     /// Receives the next chunk of a packed bundle.
-    func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
+    func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
     /// Starts or aborts a rollout and returns its ID.
     func begin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64
     /// Returns the packed bundle of a revision, or of the served revision if `number` is nil.

@@ -35,8 +35,9 @@ enum RolloutRoutes {
 
     static func all(_ admin: any RolloutAdmin) -> [RouteTable.Entry] {
         let entries: [RouteTable.Entry] = [
-            .init(method: .GET, path: .exactly(paths.all), use: .rollout) { _ in try .json(await admin.report()) },
-            .init(method: .GET, path: .exactly(paths.files), use: .rollout) { request in
+            .init(method: .GET, path: .exactly(paths.all), accessLevel: .rollout) { _ in try .json(await admin.report())
+            },
+            .init(method: .GET, path: .exactly(paths.files), accessLevel: .rollout) { request in
                 let query = try Query(request.query, keys: ["number", "offset"])
                 let bytes = try await admin.bundle(query["number"].flatMap { Int($0) })
                 let chunk = bytes.dropFirst(max(0, query["offset"].flatMap { Int($0) } ?? 0)).prefix(chunkSizes.down)
@@ -46,7 +47,7 @@ enum RolloutRoutes {
                 guard let chunk = try? JSONDocument.decode(Chunk.self, from: request.body), let hash = chunk.hash,
                     let offset = chunk.offset, let bytes = Base64.decode(Array(chunk.data.utf8))
                 else { throw CommandBody.ParseError(message: "hash, offset and Base64 data are required") }
-                try admin.receive(bytes, at: offset, of: hash)
+                try admin.receiveChunk(bytes, at: offset, of: hash)
                 return try .json(Chunk(data: ""))
             },
             CommandRoutes.command(.POST, .exactly(paths.all), .rollout) { request in
@@ -58,7 +59,7 @@ enum RolloutRoutes {
             },
         ]
         return entries.map { entry in
-            .init(method: entry.method, path: entry.path, use: entry.use) { request in
+            .init(method: entry.method, path: entry.path, accessLevel: entry.accessLevel) { request in
                 do { return try await entry.handler(request) } catch let rejection as RolloutCommandError {
                     throw RouteTable.Rejection(.conflict, rejection.message)
                 }
@@ -78,9 +79,10 @@ enum RolloutRoutes {
             throw .init(message: "'watch' must be 0s to 1h, and 'requests' 0 to 1000000")
         }
         var options = Rollout.Options()
-        (options.observationTime, options.requestsMin) = (watch.nanoseconds / 1_000_000, startRequest.requests)
+        (options.observationTime, options.minRequests) = (watch.nanoseconds / 1_000_000, startRequest.requests)
         options.author =
-            TextSanitizer.sanitize(startRequest.by, maxBytes: 100) + (request.peer.map { " by token from \($0)" } ?? "")
+            TextSanitizer.sanitize(startRequest.by, maxBytes: 100)
+            + (request.peerAddress.map { " by token from \($0)" } ?? "")
         options.note = TextSanitizer.sanitize(startRequest.note, maxBytes: 500)
         return (startRequest.hash.map(RolloutTarget.bundle) ?? .rollback(startRequest.number), options)
     }
@@ -109,7 +111,7 @@ extension AdminClient {
     {
         var startRequest = RolloutRoutes.StartRequest(
             watch: "\(options.observationTime)ms",
-            requests: options.requestsMin,
+            requests: options.minRequests,
             by: options.author,
             note: options.note
         )
@@ -127,10 +129,10 @@ extension AdminClient {
             let path = "\(RolloutRoutes.paths.files)?offset=\(packed.count)&number=\(number.map(String.init) ?? "")"
             let chunk = Base64.decode(Array(try read(RolloutRoutes.Chunk.self, at: path).data.utf8)) ?? []
             packed += chunk
-            if chunk.count < RolloutRoutes.chunkSizes.down || packed.count > ConfigurationBundle.packedSizeMax { break }
+            if chunk.count < RolloutRoutes.chunkSizes.down || packed.count > ConfigurationBundle.maxPackedSize { break }
         }
         guard let bundle = Packer.value(ConfigurationBundle.self, in: packed) else {
-            throw invalid("the configuration bundle is corrupt")
+            throw invalidResponseError("the configuration bundle is corrupt")
         }
         return bundle
     }

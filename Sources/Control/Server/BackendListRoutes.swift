@@ -7,7 +7,7 @@ enum BackendListRoutes {
         [
             CommandRoutes.command(.POST, .backendList) { request in
                 try await respond(
-                    BackendListCommandBody.addition(request.body, to: BackendListPath.pool(in: request.path)),
+                    BackendListCommandBody.parseAddition(request.body, to: BackendListPath.pool(in: request.path)),
                     sources
                 )
             },
@@ -15,7 +15,7 @@ enum BackendListRoutes {
                 guard let path = try BackendPath(request.path) else {
                     throw RouteTable.Rejection.noSuchPath(request.path)
                 }
-                return try await respond(BackendListCommandBody.removal(request.body, of: path), sources)
+                return try await respond(BackendListCommandBody.parseRemoval(request.body, of: path), sources)
             },
         ]
     }

@@ -26,7 +26,7 @@ enum CertificateRoutes {
         [
             CommandRoutes.command(.POST, .renewal) { request in
                 try CommandBody.checkEmpty(request.body)
-                try CommandRoutes.check(await sources.renewCertificate(RenewalPath.name(in: request.path)))
+                try CommandRoutes.throwIfFailed(await sources.renewCertificate(RenewalPath.name(in: request.path)))
                 return try .json(CertificatesDocument(certificates: await sources.certificates()))
             }
         ]

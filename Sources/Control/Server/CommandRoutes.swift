@@ -12,15 +12,15 @@ enum CommandRoutes {
     /// The maximum number of errors in the response to a rejected reload.
     ///
     /// A 1 MiB file can contain many more.
-    private static let reasonsMax = 1_000
+    private static let maxReasons = 1_000
 
     /// `PUT /v1/pools/{pool}/backends/{backend}`, `PUT /v1/node`, `POST /v1/reload`, `POST /v1/members/check` and
     /// `DELETE /v1/members/{member}`.
     static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         [
-            command(.PUT, .backend, .legacyCommand) { try await override($0, sources) },
+            command(.PUT, .backend, .legacyCommand) { try await applyOverride($0, sources) },
             command(.PUT, .exactly("/v1/node"), .legacyCommand) { request in
-                try check(await sources.nodeDrain(CommandBody.drain(request.body)))
+                try throwIfFailed(await sources.setNodeDrain(CommandBody.parseNodeDrain(request.body)))
                 return try .json(await sources.status())
             },
             command(.POST, .exactly("/v1/reload"), .legacyCommand) { request in
@@ -36,7 +36,7 @@ enum CommandRoutes {
             },
             command(.DELETE, .member) { request in
                 try CommandBody.checkEmpty(request.body)
-                try check(await sources.forgetMember(MemberPath.name(in: request.path)))
+                try throwIfFailed(await sources.forgetMember(MemberPath.name(in: request.path)))
                 return try .json(MembersDocument(members: await sources.members()))
             },
         ] + BackendListRoutes.all(sources) + CertificateRoutes.all(sources)
@@ -49,7 +49,7 @@ enum CommandRoutes {
         _ use: RouteTable.AccessLevel = .command,
         handler: @escaping @Sendable (ControlRequest) async throws -> ControlResponse
     ) -> RouteTable.Entry {
-        .init(method: method, path: path, use: use) { request in
+        .init(method: method, path: path, accessLevel: use) { request in
             let types = request.headers["Content-Type"].joined(separator: ", ")
             guard types.prefix(while: { $0 != ";" && $0 != " " }).lowercased() == "application/json" else {
                 throw Rejection(.unsupportedMediaType, "a command must have Content-Type: application/json")
@@ -62,17 +62,17 @@ enum CommandRoutes {
         }
     }
 
-    private static func override(
+    private static func applyOverride(
         _ request: ControlRequest,
         _ sources: AdminHandlers
     ) async throws -> ControlResponse {
         guard let target = try BackendPath(request.path) else { throw Rejection.noSuchPath(request.path) }
-        let command = try CommandBody.command(request.body, about: target)
+        let command = try CommandBody.parseBackendCommand(request.body, about: target)
         // An override can be cleared even if its backend is gone, since it would apply again if the backend returned.
-        if !command.change.isReset { _ = try await find(target, in: sources) }
+        if !command.change.isReset { _ = try await findBackend(target, in: sources) }
         let outcome = await sources.override(command)
-        try check(outcome)
-        let backend = try? await find(target, in: sources)
+        try throwIfFailed(outcome)
+        let backend = try? await findBackend(target, in: sources)
         let backendOverride = await sources.overrides().first {
             $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reportedChange
         }
@@ -91,7 +91,7 @@ enum CommandRoutes {
         case .applied: return try .json(await sources.status())
         case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
         case .rejected(let reasons):
-            var reported = Array(reasons.prefix(reasonsMax))
+            var reported = Array(reasons.prefix(maxReasons))
             if reported.count < reasons.count { reported.append("... and \(reasons.count - reported.count) more") }
             return try .rejection("the configuration was rejected; nothing has changed", reported)
         case .incomplete(let reasons):
@@ -99,7 +99,8 @@ enum CommandRoutes {
         }
     }
 
-    private static func find(_ target: BackendPath, in sources: AdminHandlers) async throws(Rejection) -> BackendReport
+    private static func findBackend(_ target: BackendPath, in sources: AdminHandlers) async throws(Rejection)
+        -> BackendReport
     {
         guard let backends = await sources.backends(target.pool, target.backend) else {
             throw Rejection(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
@@ -112,7 +113,7 @@ enum CommandRoutes {
     }
 
     /// Throws the HTTP error for a failed command.
-    static func check(_ outcome: CommandOutcome) throws(RouteTable.Rejection) {
+    static func throwIfFailed(_ outcome: CommandOutcome) throws(RouteTable.Rejection) {
         switch outcome {
         case .done, .notPersisted: break
         case .notFound(let message): throw Rejection(.notFound, message)

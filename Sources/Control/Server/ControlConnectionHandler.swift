@@ -13,11 +13,11 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     /// The timeouts and size limit of a connection.
     struct Limits: Sendable {
         /// The timeout for receiving a request head, and between requests.
-        var idle: TimeAmount
+        var idleTimeout: TimeAmount
         /// The timeout for receiving a request body, and separately for sending the response.
-        var exchange: TimeAmount
+        var transferTimeout: TimeAmount
         /// The maximum request body size in bytes.
-        var bodySize: Int
+        var maxBodySize: Int
     }
 
     /// Tells an idle connection to close to make room for a new client.
@@ -71,9 +71,9 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     /// Call this on its event loop before it becomes active.
     func serve(_ channel: any Channel) throws {
         var decoder = NIOHTTPDecoderLimitConfiguration()
-        decoder.maxHeaderFieldSize = ControlLimits.headerSize
-        decoder.maxHeaderListSize = ControlLimits.headerSize
-        decoder.maxHeaderFieldCount = ControlLimits.headerCount
+        decoder.maxHeaderFieldSize = ControlLimits.maxHeaderSize
+        decoder.maxHeaderListSize = ControlLimits.maxHeaderSize
+        decoder.maxHeaderFieldCount = ControlLimits.maxHeaderCount
         let pipeline = channel.pipeline.syncOperations
         try pipeline.configureHTTPServerPipeline(
             // SwiftNIO would respond to every decoder error, even after the final response.
@@ -87,7 +87,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     // MARK: Requests
 
     func channelActive(context: ChannelHandlerContext) {
-        resetTimeout(limits.idle, context)
+        resetTimeout(limits.idleTimeout, context)
         context.fireChannelActive()
     }
 
@@ -101,10 +101,10 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         guard phase == .reading else { return }
         switch unwrapInboundIn(data) {
         case .head(let head):
-            begin(head, context)
+            beginRequest(head, context)
         case .body(let bytes):
             request?.body += bytes.readableBytesView
-            if let request, request.body.count > limits.bodySize { rejectOversizedBody(context) }
+            if let request, request.body.count > limits.maxBodySize { rejectOversizedBody(context) }
         case .end:
             guard let request else { return }
             self.request = nil
@@ -116,17 +116,17 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         }
     }
 
-    private func begin(_ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
+    private func beginRequest(_ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
         closeMode = head.isKeepAlive ? nil : .output
         // SwiftNIO would buffer all input after an upgrade request, so close after the response.
         if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { closeMode = .all }
-        if let length = head.headers.first(name: "Content-Length").flatMap({ Int($0) }), length > limits.bodySize {
+        if let length = head.headers.first(name: "Content-Length").flatMap({ Int($0) }), length > limits.maxBodySize {
             rejectOversizedBody(context)
             return
         }
-        resetTimeout(limits.exchange, context)
+        resetTimeout(limits.transferTimeout, context)
         request = ControlRequest(head)
-        request?.peer = context.remoteAddress?.ipAddress
+        request?.peerAddress = context.remoteAddress?.ipAddress
         if head.version != .http1_0, head.headers.first(name: "Expect")?.lowercased() == "100-continue" {
             let interim = HTTPResponseHead(version: .http1_1, status: .continue)
             context.writeAndFlush(wrapOutboundOut(.head(interim)), promise: nil)
@@ -140,7 +140,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         closeMode = .output
         var response = ControlResponse.error(
             .payloadTooLarge,
-            "the request body exceeds \(limits.bodySize) bytes"
+            "the request body exceeds \(limits.maxBodySize) bytes"
         )
         response.headers.add(name: "Connection", value: "close")
         write(response, withBody: true, context)
@@ -149,7 +149,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if event is ShutdownEvent {
             isShuttingDown = true
-            if phase == .streaming { complete(context) }
+            if phase == .streaming { finishResponse(context) }
             return
         }
         if event as? ChannelEvent == .inputClosed || event is EvictionEvent {
@@ -170,19 +170,21 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         )
         context.write(wrapOutboundOut(.head(head)), promise: nil)
         context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
-        end(.output, context)
+        closeConnection(.output, context)
     }
 
     // MARK: Responses
 
     private func write(_ response: ControlResponse, withBody: Bool, _ context: ChannelHandlerContext) {
-        resetTimeout(limits.exchange, context)
+        resetTimeout(limits.transferTimeout, context)
         var head = HTTPResponseHead(version: .http1_1, status: response.status, headers: response.headers)
         head.headers.add(name: "Date", value: WallClock.now.httpDate)
         context.write(wrapOutboundOut(.head(head)), promise: nil)
         let body = withBody ? response.body : ByteBuffer()
         context.writeAndFlush(wrapOutboundOut(.body(.byteBuffer(body)))).assumeIsolated().whenSuccess {
-            guard withBody, !self.isShuttingDown, let next = response.nextChunk else { return self.complete(context) }
+            guard withBody, !self.isShuttingDown, let next = response.nextChunk else {
+                return self.finishResponse(context)
+            }
             self.phase = .streaming
             self.stream(next, context)
         }
@@ -193,8 +195,8 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         deadline?.cancel()
         context.eventLoop.makeFutureWithTask { await next() }.assumeIsolated().whenSuccess { bytes in
             guard self.phase == .streaming else { return }
-            guard let bytes else { return self.complete(context) }
-            self.resetTimeout(self.limits.exchange, context)
+            guard let bytes else { return self.finishResponse(context) }
+            self.resetTimeout(self.limits.transferTimeout, context)
             let part = self.wrapOutboundOut(.body(.byteBuffer(bytes)))
             context.writeAndFlush(part).assumeIsolated().whenSuccess {
                 if self.phase == .streaming { self.stream(next, context) }
@@ -203,24 +205,24 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     }
 
     /// Finishes a response, then waits for the next request or closes the connection.
-    private func complete(_ context: ChannelHandlerContext) {
+    private func finishResponse(_ context: ChannelHandlerContext) {
         // The next request may arrive while `.end` is being written.
         let closeMode = closeMode
         phase = closeMode == nil ? .reading : .closed
         onResponseSent()
-        resetTimeout(limits.idle, context)
+        resetTimeout(limits.idleTimeout, context)
         context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
-        if let closeMode { end(closeMode, context) }
+        if let closeMode { closeConnection(closeMode, context) }
     }
 
     /// Closes the connection after its last response.
     ///
     /// A full close while the client is still sending would cause a reset and lose the response. With `.output`, the
     /// client gets time to read it and close.
-    private func end(_ mode: CloseMode, _ context: ChannelHandlerContext) {
+    private func closeConnection(_ mode: CloseMode, _ context: ChannelHandlerContext) {
         phase = .closed
         request = nil
-        resetTimeout(limits.exchange, context)
+        resetTimeout(limits.transferTimeout, context)
         context.close(mode: mode, promise: nil)
     }
 

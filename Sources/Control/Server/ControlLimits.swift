@@ -5,23 +5,23 @@ enum ControlLimits {
     /// The maximum number of open connections.
     ///
     /// At the limit, a new one evicts an idle client or waits in the backlog.
-    static let connections = 256
+    static let maxConnections = 256
     /// The connection limit of the health listener, which is exposed to the network.
-    static let healthConnections = 4_096
+    static let maxHealthConnections = 4_096
     /// The maximum total size of a request's headers, in bytes.
-    static let headerSize = 16 * 1024
+    static let maxHeaderSize = 16 * 1024
     /// The maximum number of headers in a request.
-    static let headerCount = 64
+    static let maxHeaderCount = 64
     /// The maximum request body size in bytes.
-    static let bodySize = 64 * 1024
+    static let maxBodySize = 64 * 1024
     /// The timeout for a request head and between requests.
     ///
     /// It exceeds the usual Prometheus scrape interval of up to 60 s, so Prometheus can reuse its connection.
-    static let idle = TimeAmount.seconds(75)
+    static let idleTimeout = TimeAmount.seconds(75)
     /// The idle timeout of the health listener.
     ///
     /// Load balancers open one connection per probe, at most every few seconds.
-    static let healthIdle = TimeAmount.seconds(5)
+    static let healthIdleTimeout = TimeAmount.seconds(5)
     /// The timeout for receiving a request body and for sending a response, capped by the idle timeout.
-    static let body = TimeAmount.seconds(10)
+    static let bodyTimeout = TimeAmount.seconds(10)
 }

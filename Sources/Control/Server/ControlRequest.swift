@@ -14,7 +14,7 @@ struct ControlRequest: Sendable {
     /// Whether the caller may see client addresses and request paths.
     var allowsClientData = true
     /// The peer's IP address, or nil on a Unix socket.
-    var peer: String?
+    var peerAddress: String?
 
     /// Creates a request from its head.
     ///

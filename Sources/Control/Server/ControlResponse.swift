@@ -45,7 +45,7 @@ struct ControlResponse: Sendable {
     /// Creates a server-sent event stream with one JSON document now and another every second.
     ///
     /// `next` returns each later document, or nil to end the stream.
-    static func events(
+    static func eventStream(
         _ first: ControlResponse,
         nextChunk: @escaping @Sendable () async -> ByteBuffer?
     ) -> ControlResponse {

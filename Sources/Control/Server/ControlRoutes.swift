@@ -25,7 +25,9 @@ enum ControlRoutes {
                     PoolsDocument(pools: await sources.pools(), sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors)
                 )
             },
-            get("/v1/additions") { try .json(BackendListOverridesDocument(additions: await sources.additions())) },
+            get("/v1/additions") {
+                try .json(BackendListOverridesDocument(additions: await sources.backendListOverrides()))
+            },
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },
         ]
         return probes(sources) + reports + DashboardRoutes.all(sources) + CommandRoutes.all(sources)
@@ -52,7 +54,7 @@ enum ControlRoutes {
         ready: @escaping @Sendable () throws -> ControlResponse
     ) -> [RouteTable.Entry] {
         let live = get("/livez", .probe) {
-            let live = sources.live()
+            let live = sources.isLive()
             return try .json(LivenessReport(live: live), status: live ? .ok : .serviceUnavailable)
         }
         return [live, get("/readyz", .probe, handler: ready), get("/health", .probe, handler: ready)]
@@ -63,6 +65,6 @@ enum ControlRoutes {
         _ use: RouteTable.AccessLevel = .report,
         handler: @escaping @Sendable () async throws -> ControlResponse
     ) -> RouteTable.Entry {
-        .init(method: .GET, path: .exactly(path), use: use) { _ in try await handler() }
+        .init(method: .GET, path: .exactly(path), accessLevel: use) { _ in try await handler() }
     }
 }

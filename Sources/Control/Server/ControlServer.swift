@@ -32,7 +32,7 @@ final class ControlServer: Sendable {
     private let logger: Logger
     /// A logger with the unmodified level, for warnings aimed at operators.
     private let operatorLogger: Logger
-    private let bound = FutureValue<Endpoint>()
+    private let boundEndpoint = FutureValue<Endpoint>()
     private let state = Mutex(State())
 
     convenience init(
@@ -41,8 +41,8 @@ final class ControlServer: Sendable {
         inherited: Inherited = Inherited(),
         routes: [RouteTable.Entry],
         accessPolicy: AdminAccessPolicy? = nil,
-        connectionsMax: Int = ControlLimits.connections,
-        idle: TimeAmount = ControlLimits.idle,
+        maxConnections: Int = ControlLimits.maxConnections,
+        idle: TimeAmount = ControlLimits.idleTimeout,
         group: any EventLoopGroup,
         logger: Logger
     ) {
@@ -51,7 +51,7 @@ final class ControlServer: Sendable {
             name: name,
             endpoint: endpoint,
             inherited: inherited,
-            connectionsMax: connectionsMax,
+            maxConnections: maxConnections,
             idle: idle,
             group: group,
             logger: logger
@@ -63,8 +63,8 @@ final class ControlServer: Sendable {
         name: String,
         endpoint: Endpoint,
         inherited: Inherited = Inherited(),
-        connectionsMax: Int = ControlLimits.connections,
-        idle: TimeAmount = ControlLimits.idle,
+        maxConnections: Int = ControlLimits.maxConnections,
+        idle: TimeAmount = ControlLimits.idleTimeout,
         group: any EventLoopGroup,
         logger: Logger,
         respond: @escaping @Sendable (ControlRequest) async -> ControlResponse
@@ -78,25 +78,29 @@ final class ControlServer: Sendable {
         logger.logLevel = max(logger.logLevel, .error)
         self.logger = logger
         self.connections = OpenConnections(
-            max: connectionsMax,
-            limits: .init(idle: idle, exchange: min(idle, ControlLimits.body), bodySize: ControlLimits.bodySize),
+            max: maxConnections,
+            limits: .init(
+                idleTimeout: idle,
+                transferTimeout: min(idle, ControlLimits.bodyTimeout),
+                maxBodySize: ControlLimits.maxBodySize
+            ),
             group: group,
             respond: respond
         )
     }
 
     var boundAddress: Endpoint {
-        get async throws { try await bound.value() }
+        get async throws { try await boundEndpoint.value() }
     }
 
     /// Serves until the task's graceful shutdown or ``stop()``.
     func run() async throws {
-        defer { bound.resolve(.failure(error(.stopped))) }
+        defer { boundEndpoint.resolve(.failure(makeError(.stopped))) }
         do {
             try await serve()
-            bound.resolve(.failure(error(.stopped)))
+            boundEndpoint.resolve(.failure(makeError(.stopped)))
         } catch let error as ControlServerError {
-            bound.resolve(.failure(error))
+            boundEndpoint.resolve(.failure(error))
             throw error
         }
     }
@@ -122,16 +126,16 @@ final class ControlServer: Sendable {
         do {
             try await services.run()
         } catch let error as IOError {
-            throw self.error(.cannotBind(errno: error.errnoCode))
+            throw self.makeError(.cannotBind(errno: error.errnoCode))
         } catch UnixSocketFile.PrepareError.notASocket {
-            throw error(.notASocket)
+            throw makeError(.notASocket)
         } catch UnixSocketFile.PrepareError.inUse {
-            throw error(.socketInUse)
+            throw makeError(.socketInUse)
         } catch {
             // A stop between the two steps above shuts the group down before it runs.
             guard !state.withLock({ $0.isStopped }) else { return }
             if Task.isCancelled { throw CancellationError() }
-            throw self.error(.ended("\(error)"))
+            throw self.makeError(.ended("\(error)"))
         }
     }
 
@@ -159,7 +163,7 @@ final class ControlServer: Sendable {
         }
         let sockets = listener.map { [$0.descriptor] } ?? inherited.descriptors
         let address = sockets.first.flatMap { SocketAddressBytes(boundTo: $0) }
-        bound.resolve(.success(address?.numericHost.map { .ip($0.host, port: $0.port) } ?? endpoint))
+        boundEndpoint.resolve(.success(address?.numericHost.map { .ip($0.host, port: $0.port) } ?? endpoint))
         try? await cancelWhenGracefulShutdown { [inherited] in try await inherited.waitUntilReady() }
         guard !Task.isShuttingDownGracefully, !Task.isCancelled else { return }
         var acceptors: [SharedAcceptor] = []
@@ -175,7 +179,7 @@ final class ControlServer: Sendable {
         let duplicate = fcntl(socket, F_DUPFD_CLOEXEC, 0)
         guard duplicate >= 0 else { throw IOError(errnoCode: errno, reason: "fcntl") }
         var hooks = SharedAcceptor.Hooks { [connections] in connections.add($0) }
-        hooks.hasCapacity = { [connections] in connections.hasRoom }
+        hooks.hasCapacity = { [connections] in connections.hasCapacity }
         hooks.broken = { [logger] code in logger.error("listening socket failed", metadata: ["errno": "\(code)"]) }
         do {
             return try SharedAcceptor.start(duplicate, isShared: !inherited.descriptors.isEmpty, hooks: hooks)
@@ -185,7 +189,7 @@ final class ControlServer: Sendable {
         }
     }
 
-    private func error(_ reason: ControlServerError.Reason) -> ControlServerError {
+    private func makeError(_ reason: ControlServerError.Reason) -> ControlServerError {
         ControlServerError(endpoint: name, address: endpoint, reason: reason)
     }
 }

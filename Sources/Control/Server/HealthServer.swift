@@ -33,8 +33,8 @@ package final class HealthServer: Service {
             endpoint: endpoint,
             inherited: .init(descriptors: inherited, waitUntilReady: waitForSiblings),
             routes: ControlRoutes.health(sources, isShared: !inherited.isEmpty),
-            connectionsMax: ControlLimits.healthConnections,
-            idle: ControlLimits.healthIdle,
+            maxConnections: ControlLimits.maxHealthConnections,
+            idle: ControlLimits.healthIdleTimeout,
             group: group,
             logger: logger
         )

@@ -15,7 +15,7 @@ final class OpenConnections: Sendable {
         /// The number of responses being produced, which may outlive their connections.
         var pendingResponses = 0
         /// Set at shutdown, and fulfilled when no connection or pending response remains.
-        var end: EventLoopPromise<Void>?
+        var shutdownPromise: EventLoopPromise<Void>?
     }
 
     private let max: Int
@@ -37,7 +37,7 @@ final class OpenConnections: Sendable {
     }
 
     /// Whether another connection can be accepted, if necessary by evicting an idle one.
-    var hasRoom: Bool { state.withLock { $0.count - $0.evicting.count < max || !$0.idle.isEmpty } }
+    var hasCapacity: Bool { state.withLock { $0.count - $0.evicting.count < max || !$0.idle.isEmpty } }
 
     /// Serves a connection; its descriptor belongs to the event loop from then on.
     func add(_ descriptor: CInt) {
@@ -65,7 +65,7 @@ final class OpenConnections: Sendable {
             .withConnectedSocket(descriptor)
             .whenComplete { result in
                 switch result {
-                case .success(let channel): self.opened(channel)
+                case .success(let channel): self.register(channel)
                 case .failure: self.update { $0.count -= 1 }
                 }
             }
@@ -75,16 +75,16 @@ final class OpenConnections: Sendable {
     ///
     /// Call this once, after accepting has stopped. Cancelling the task closes the connections immediately.
     func shutDown() async {
-        let end = group.next().makePromise(of: Void.self)
+        let shutdownPromise = group.next().makePromise(of: Void.self)
         let channels = state.withLock { state in
-            state.end = end
+            state.shutdownPromise = shutdownPromise
             return Array(state.channels.values)
         }
         for channel in channels { quiesce(channel) }
         // Completes the promise immediately if there are no connections.
         update { _ in }
         await withTaskCancellationHandler {
-            try? await end.futureResult.get()
+            try? await shutdownPromise.futureResult.get()
         } onCancel: {
             for channel in state.withLock({ $0.channels.values }) { channel.close(promise: nil) }
         }
@@ -99,11 +99,11 @@ final class OpenConnections: Sendable {
         return response
     }
 
-    private func opened(_ channel: any Channel) {
+    private func register(_ channel: any Channel) {
         let isShuttingDown = state.withLock { state in
             state.channels[ObjectIdentifier(channel)] = channel
             state.idle.insert(ObjectIdentifier(channel), hasSentRequest: false)
-            return state.end != nil
+            return state.shutdownPromise != nil
         }
         if isShuttingDown { quiesce(channel) }
         channel.closeFuture.whenComplete { _ in
@@ -131,10 +131,10 @@ final class OpenConnections: Sendable {
     }
 
     private func update(_ change: (inout State) -> Void) {
-        let end = state.withLock { state in
+        let shutdownPromise = state.withLock { state in
             change(&state)
-            return state.count == 0 && state.pendingResponses == 0 ? state.end : nil
+            return state.count == 0 && state.pendingResponses == 0 ? state.shutdownPromise : nil
         }
-        end?.succeed()
+        shutdownPromise?.succeed()
     }
 }

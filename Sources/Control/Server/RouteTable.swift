@@ -7,7 +7,7 @@ struct RouteTable: Sendable {
     struct Entry: Sendable {
         var method: HTTPMethod
         var path: Path
-        var use: AccessLevel
+        var accessLevel: AccessLevel
         /// Handles a request.
         ///
         /// Throws ``Rejection`` for expected errors, and any other error results in a 500.
@@ -16,10 +16,12 @@ struct RouteTable: Sendable {
         /// Whether the route accepts a method, with HEAD passed as GET.
         ///
         /// Probes also accept `OPTIONS`, HAProxy's default.
-        func accepts(_ method: HTTPMethod) -> Bool { self.method == method || use == .probe && method == .OPTIONS }
+        func accepts(_ method: HTTPMethod) -> Bool {
+            self.method == method || accessLevel == .probe && method == .OPTIONS
+        }
 
         var methodNames: [String] {
-            method == .GET ? ["GET", "HEAD"] + (use == .probe ? ["OPTIONS"] : []) : [method.rawValue]
+            method == .GET ? ["GET", "HEAD"] + (accessLevel == .probe ? ["OPTIONS"] : []) : [method.rawValue]
         }
     }
 
@@ -92,7 +94,7 @@ struct RouteTable: Sendable {
     func respond(to request: ControlRequest) async -> ControlResponse {
         do {
             let route = try route(for: request)
-            try accessPolicy?.check(request, route.use)
+            try accessPolicy?.check(request, route.accessLevel)
             var request = request
             request.commandRejectionReason = accessPolicy?.commandRejectionReason
             request.allowsClientData = accessPolicy?.allowsClientData ?? true

@@ -48,7 +48,7 @@ struct ConnectivityDiagnosis {
                 "\(name) reaches no member over \(transport): does its host's firewall block outbound traffic?"
             )
         }
-        for path in rest.prefix(Self.pathsMax) {
+        for path in rest.prefix(Self.maxPaths) {
             lines.append(
                 "\(path.from) does not reach \(path.to) over \(transport): does a firewall block traffic to"
                     + " \(address(path.to))?"
@@ -58,7 +58,7 @@ struct ConnectivityDiagnosis {
     }
 
     /// The maximum number of failed paths that are explained individually.
-    private static let pathsMax = 10
+    private static let maxPaths = 10
 
     /// Whether no responding member can reach this member.
     private func isUnreachable(_ name: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>) -> Bool {

@@ -1,6 +1,6 @@
 extension ReportFormatter {
     /// The lines of `apus backend list`.
-    package static func additions(_ additions: [BackendListOverrideReport]) -> [String] {
+    package static func backendListOverrides(_ additions: [BackendListOverrideReport]) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("ADDRESS", .left), ("CHANGE", .left), ("WEIGHT", .right), ("ENDS IN", .left),
             ("CREATED ON", .left),
@@ -8,7 +8,7 @@ extension ReportFormatter {
         for addition in additions {
             table.add([
                 addition.pool, addition.address, addition.change.rawValue, addition.weight.map { "\($0)" } ?? "-",
-                addition.expiresSeconds.map { uptime(seconds: $0) } ?? "-", addition.origin,
+                addition.expiresSeconds.map { formatDuration(seconds: $0) } ?? "-", addition.origin,
             ])
         }
         return table.lines

@@ -7,16 +7,16 @@ extension ReportFormatter {
         ])
         for certificate in certificates {
             table.add([
-                certificate.name, certificate.expiresSeconds.map(time) ?? "-",
-                certificate.renewalSeconds.map(time) ?? "-",
+                certificate.name, certificate.expiresSeconds.map(timeRemaining) ?? "-",
+                certificate.renewalSeconds.map(timeRemaining) ?? "-",
                 certificate.issuer ?? "-", certificate.challengeType ?? "-", state(of: certificate),
             ])
         }
         return table.lines
     }
 
-    private static func time(_ seconds: Int) -> String {
-        seconds < 0 ? "expired" : seconds == 0 ? "now" : uptime(seconds: Double(seconds))
+    private static func timeRemaining(_ seconds: Int) -> String {
+        seconds < 0 ? "expired" : seconds == 0 ? "now" : formatDuration(seconds: Double(seconds))
     }
 
     private static func state(of certificate: CertificateReport) -> String {

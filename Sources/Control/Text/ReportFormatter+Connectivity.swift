@@ -2,7 +2,7 @@ extension ReportFormatter {
     /// The maximum number of failed paths to list.
     ///
     /// One firewall can cause thousands in a large cluster.
-    private static let pathsMax = 40
+    private static let maxPaths = 40
 
     /// The lines of `apus members --check`: a table of failed paths, followed by likely causes.
     package static func connectivity(_ report: ConnectivityReport) -> [String] {
@@ -12,19 +12,19 @@ extension ReportFormatter {
             return [
                 others.isEmpty
                     ? "UDP and TCP pass both ways between all \(report.members.count) members"
-                    : "UDP and TCP pass on the \(report.passing) paths that members reported"
+                    : "UDP and TCP pass on the \(report.passingPathCount) paths that members reported"
             ] + others
         }
         var table = TextTable([("FROM", .left), ("TO", .left), ("UDP", .left), ("TCP", .left)])
-        for path in report.failedPaths.prefix(pathsMax) {
-            table.add([path.from, path.to, word(path.udp), word(path.tcp)])
+        for path in report.failedPaths.prefix(maxPaths) {
+            table.add([path.from, path.to, statusLabel(path.udp), statusLabel(path.tcp)])
         }
-        let left = report.failedPaths.count - pathsMax
+        let left = report.failedPaths.count - maxPaths
         let more = left > 0 ? ["... and \(left) more"] : []
         return table.lines + more + [""] + ConnectivityDiagnosis(report).lines + others
     }
 
-    private static func word(_ passes: Bool?) -> String { passes.map { $0 ? "passes" : "blocked" } ?? "unknown" }
+    private static func statusLabel(_ passes: Bool?) -> String { passes.map { $0 ? "passes" : "blocked" } ?? "unknown" }
 
     /// Explains why a member did not report its connectivity.
     ///

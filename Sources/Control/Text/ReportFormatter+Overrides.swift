@@ -12,14 +12,14 @@ extension ReportFormatter {
             table.add([
                 report.pool, report.backend,
                 report.change == .added ? "added, weight \(report.weight ?? 1)" : change.joined(separator: " "),
-                report.origin, uptime(seconds: now - report.createdAt), end(of: report),
+                report.origin, formatDuration(seconds: now - report.createdAt), expiryDescription(of: report),
             ])
         }
         return table.lines
     }
 
-    private static func end(of report: OverrideReport) -> String {
-        let time = report.expiresSeconds.map { "in \(uptime(seconds: $0))" }
+    private static func expiryDescription(of report: OverrideReport) -> String {
+        let time = report.expiresSeconds.map { "in \(formatDuration(seconds: $0))" }
         let address = report.endsWithAddress ? "when its address leaves" : nil
         let ends = [time, address].compactMap(\.self)
         return ends.isEmpty ? "when removed" : ends.joined(separator: ", or ")

@@ -19,7 +19,7 @@ extension ReportFormatter {
                 isEmpty = false
                 table.add([
                     pool.name, "\(source.kind) \(source.name)", source.state, "\(source.entries)",
-                    source.ageSeconds.map { uptime(seconds: $0) } ?? "-", source.error ?? "",
+                    source.ageSeconds.map { formatDuration(seconds: $0) } ?? "-", source.error ?? "",
                 ])
             }
         }

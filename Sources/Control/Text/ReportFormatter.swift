@@ -9,10 +9,10 @@ package enum ReportFormatter {
         summary.add(["Version", report.version])
         summary.add(["Ready", report.ready ? "yes" : "no"])
         summary.add(["Draining", report.draining ? "yes" : "no"])
-        summary.add(["Uptime", uptime(seconds: report.uptimeSeconds)])
+        summary.add(["Uptime", formatDuration(seconds: report.uptimeSeconds)])
         summary.add(["In flight", "\(report.inFlight)"])
-        summary.add(["Members", "\(report.members)"])
-        if let cluster = report.cluster { summary.add(["Cluster", text(cluster)]) }
+        summary.add(["Members", "\(report.memberCount)"])
+        if let cluster = report.cluster { summary.add(["Cluster", clusterSummary(cluster)]) }
         for seed in report.cluster?.missingSeeds ?? [] { summary.add(["Missing", "\(seed.name) \(seed.message)"]) }
         for member in report.cluster?.blockedMembers ?? [] {
             summary.add(["Blocked", "\(member.name) \(member.message)"])
@@ -50,7 +50,7 @@ package enum ReportFormatter {
 
     /// Why a backend is down, and for how long; nil when it is not.
     package static func downReason(of backend: BackendReport) -> String? {
-        backend.down.map { "\($0.reason), for \(uptime(seconds: $0.seconds))" }
+        backend.down.map { "\($0.reason), for \(formatDuration(seconds: $0.seconds))" }
     }
 
     /// A backend's address, and whether it speaks TLS.
@@ -100,21 +100,21 @@ package enum ReportFormatter {
     /// The time since a member's last report, in tenths of a second if below 10 s.
     package static func age(of member: MemberReport) -> String {
         guard let age = member.ageSeconds, age.isFinite else { return "-" }
-        guard age < 10 else { return uptime(seconds: age) }
+        guard age < 10 else { return formatDuration(seconds: age) }
         let tenths = Int(max(0, age) * 10)
         return "\(tenths / 10).\(tenths % 10)s"
     }
 
-    package static func text(_ cluster: ClusterStatus) -> String {
+    package static func clusterSummary(_ cluster: ClusterStatus) -> String {
         let seal = cluster.insecure ? "insecure" : "key \(cluster.keyID ?? "-")"
         let state =
-            cluster.alone == true
+            cluster.isAlone == true
             ? "alone: no other member responds" : cluster.joined ? "joined" : "not joined"
         return "\(cluster.name), \(seal), \(state)"
     }
 
     /// A time in its two largest units, such as `3d 4h` or `12s`.
-    package static func uptime(seconds: Double) -> String {
+    package static func formatDuration(seconds: Double) -> String {
         guard seconds.isFinite, seconds >= 1 else { return "0s" }
         let total = Int(min(seconds, 1e12))
         let units = [(total / 86_400, "d"), (total / 3_600 % 24, "h"), (total / 60 % 60, "m"), (total % 60, "s")]

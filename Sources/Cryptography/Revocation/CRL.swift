@@ -10,7 +10,7 @@ struct CRL {
     let nextUpdate: Int
     let entries: CRLEntries
     /// The entries in DER.
-    let bytes: ArraySlice<UInt8>
+    let entryBytes: ArraySlice<UInt8>
     private let signed: SignedContent
     private let algorithm: CInt
     private let number: Number?
@@ -47,7 +47,7 @@ struct CRL {
         self.nextUpdate = library.nextUpdate
         self.algorithm = library.algorithm
         self.signed = signed
-        self.bytes = entries
+        self.entryBytes = entries
         self.entries = try CRLEntries(entries, issuer: library.issuer)
 
         var (number, baseNumber, unknown): (Number?, Number?, String?) = (
@@ -60,12 +60,12 @@ struct CRL {
             case .crlNumber: number = Number(one.value)
             case .deltaCRLIndicator:
                 baseNumber = Number(one.value)
-                if baseNumber == nil { unknown = unknown ?? one.name }
+                if baseNumber == nil { unknown = unknown ?? one.dottedOID }
             case .issuingDistributionPoint:
                 scopeBytes = one.value
-                if let read = CRLScope(one.value) { scope = read } else { unknown = unknown ?? one.name }
+                if let read = CRLScope(one.value) { scope = read } else { unknown = unknown ?? one.dottedOID }
             case .issuerAltName, .authorityKeyID, .freshestCRL: break
-            default: if one.isCritical { unknown = unknown ?? one.name }
+            default: if one.isCritical { unknown = unknown ?? one.dottedOID }
             }
         }
         guard reader.rest.isEmpty else { throw .invalidCRL }

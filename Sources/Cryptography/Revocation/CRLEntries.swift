@@ -3,9 +3,9 @@ struct CRLEntries {
     /// The reason code that cancels an earlier entry.
     private static let removeFromCRL: UInt8 = 8
 
-    var revoked: Set<[UInt8]> = []
+    var revokedSerials: Set<[UInt8]> = []
     /// Certificates released from hold.
-    var released: Set<[UInt8]> = []
+    var releasedSerials: Set<[UInt8]> = []
     /// Revoked certificates of other CAs, keyed by issuer name in DER.
     var indirectEntries: [[UInt8]: Set<[UInt8]>] = [:]
     /// The first critical extension that is not understood.
@@ -27,16 +27,17 @@ struct CRLEntries {
                 case .holdInstruction, .invalidityDate: break
                 case .certificateIssuer:
                     // The certificate issuer also applies to the following entries.
-                    let name = Self.name(in: one.value)
-                    if name == nil { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.name }
+                    let name = Self.directoryName(in: one.value)
+                    if name == nil { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.dottedOID }
                     other = name == issuer ? nil : name
-                default: if one.isCritical { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.name }
+                default:
+                    if one.isCritical { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.dottedOID }
                 }
             }
             guard extensions.rest.isEmpty else { throw .invalidCRL }
             switch (other, isRemoval) {
-            case (nil, false): self.revoked.insert(serial)
-            case (nil, true): self.released.insert(serial)
+            case (nil, false): self.revokedSerials.insert(serial)
+            case (nil, true): self.releasedSerials.insert(serial)
             case (let other?, false): self.indirectEntries[other, default: []].insert(serial)
             case (_?, true): break
             }
@@ -45,7 +46,7 @@ struct CRLEntries {
     }
 
     /// The directoryName in a GeneralNames sequence.
-    private static func name(in names: ArraySlice<UInt8>) -> [UInt8]? {
+    private static func directoryName(in names: ArraySlice<UInt8>) -> [UInt8]? {
         var reader = DERReader(DERReader(names).peek(tag: 0x30) ?? [])
         while let name = reader.takeAny() { if name.whole.first == 0xA4 { return Array(name.content) } }
         return nil

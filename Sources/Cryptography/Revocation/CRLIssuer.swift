@@ -6,9 +6,9 @@ struct CRLIssuer: Sendable {
     private let certificate: [UInt8]
     /// The subject key identifiers of the CA's certificates.
     private let subjectKeyIDs: [[UInt8]]
-    private var revoked: Set<[UInt8]> = []
+    private var revokedSerials: Set<[UInt8]> = []
     /// When the CRLs expire, in Unix seconds, for each partition that they cover.
-    private var expiries: [CRLScope.Partition: Int] = [:]
+    private var expiryByPartition: [CRLScope.Partition: Int] = [:]
     private var hasDistributionPoints = false
     /// The `thisUpdate` of the newest CRL, in Unix seconds.
     let thisUpdate: Int
@@ -19,29 +19,32 @@ struct CRLIssuer: Sendable {
     var chainValidUntil = Int.min
 
     init(_ certificates: [GnuTLSCertificate], lists: [CRL]) {
-        self.name = certificates.first?.name ?? ""
+        self.name = certificates.first?.subjectName ?? ""
         self.certificate = certificates.first?.der ?? []
         self.subjectKeyIDs = certificates.compactMap(\.subjectKeyID)
         self.hasCRLs = !lists.isEmpty
         self.thisUpdate = lists.map(\.thisUpdate).max() ?? 0
         // CRLs with the same scope are combined, but a delta CRL can remove an entry.
         for lists in Dictionary(grouping: lists, by: \.scopeBytes).values {
-            var revoked: Set<[UInt8]> = []
+            var revokedSerials: Set<[UInt8]> = []
             for list in lists.sorted(by: { $0.isOlder(than: $1) }) {
-                revoked = revoked.isEmpty ? list.entries.revoked : revoked.union(list.entries.revoked)
+                revokedSerials =
+                    revokedSerials.isEmpty
+                    ? list.entries.revokedSerials : revokedSerials.union(list.entries.revokedSerials)
                 if list.limitation == .delta {
-                    revoked.subtract(list.entries.released)
+                    revokedSerials.subtract(list.entries.releasedSerials)
                 } else {
-                    revoked.formUnion(list.entries.released)
+                    revokedSerials.formUnion(list.entries.releasedSerials)
                 }
             }
-            self.revoked = self.revoked.isEmpty ? revoked : self.revoked.union(revoked)
+            self.revokedSerials =
+                self.revokedSerials.isEmpty ? revokedSerials : self.revokedSerials.union(revokedSerials)
         }
         for list in lists {
             let end = lists.filter { $0.updates(list) }.map(\.nextUpdate).reduce(list.nextUpdate, max)
             for part in list.partitions {
-                self.expiries[part] = max(end, self.expiries[part] ?? end)
-                self.hasDistributionPoints = self.hasDistributionPoints || !part.point.isEmpty
+                self.expiryByPartition[part] = max(end, self.expiryByPartition[part] ?? end)
+                self.hasDistributionPoints = self.hasDistributionPoints || !part.distributionPoint.isEmpty
             }
             if let limit = list.limitation, !self.limitations.contains(limit) { self.limitations.append(limit) }
         }
@@ -57,17 +60,18 @@ struct CRLIssuer: Sendable {
 
     /// Until when the CRLs accept a certificate from this CA; `.min` if it is revoked or no CRL covers it.
     func validUntil(of certificate: GnuTLSCertificate) -> Int {
-        guard !self.revoked.contains(certificate.serial) else { return .min }
+        guard !self.revokedSerials.contains(certificate.serial) else { return .min }
         let isForCAs = certificate.isCA
         let points = self.hasDistributionPoints ? certificate.distributionPoints : []
-        return ([[]] + points).compactMap { self.expiries[.init(isForCAs: isForCAs, point: $0)] }.max()
+        return ([[]] + points).compactMap { self.expiryByPartition[.init(isForCAs: isForCAs, distributionPoint: $0)] }
+            .max()
             ?? .min
     }
 
     /// Until when all CA or all end-entity certificates are covered; nil if no CRL covers that kind.
     func validUntil(forCAs: Bool) -> Int? {
-        let expiries = self.expiries.filter { $0.key.isForCAs == forCAs }
-        let all = expiries[.init(isForCAs: forCAs)]
-        return expiries.values.map { max($0, all ?? .min) }.min()
+        let expiryByPartition = self.expiryByPartition.filter { $0.key.isForCAs == forCAs }
+        let all = expiryByPartition[.init(isForCAs: forCAs)]
+        return expiryByPartition.values.map { max($0, all ?? .min) }.min()
     }
 }

@@ -5,12 +5,12 @@ struct CRLScope {
         /// Whether it holds CA or end-entity certificates.
         let isForCAs: Bool
         /// The distribution point's name in DER; empty for all certificates.
-        var point: [UInt8] = []
+        var distributionPoint: [UInt8] = []
     }
 
     private var excludesEndEntities = false
     private var excludesCAs = false
-    private var points: [[UInt8]] = []
+    private var distributionPoints: [[UInt8]] = []
     private(set) var limitation: CRLStore.Limitation?
 
     /// The scope of a CRL without an issuing distribution point.
@@ -23,8 +23,8 @@ struct CRLScope {
             let isTrue = field.content.contains { $0 != 0 }
             switch field.whole.first {
             case 0xA0:
-                self.points = Self.names(ofPoint: field.content)
-                if self.points.isEmpty { return nil }
+                self.distributionPoints = Self.names(ofPoint: field.content)
+                if self.distributionPoints.isEmpty { return nil }
             case 0x81 where isTrue: self.excludesCAs = true
             case 0x82 where isTrue: self.excludesEndEntities = true
             case 0x83: self.limitation = .onlySomeReasons
@@ -36,7 +36,8 @@ struct CRLScope {
         if self.limitation == nil {
             self.limitation =
                 self.excludesEndEntities
-                ? .onlyCACerts : !self.points.isEmpty ? .distributionPoint : self.excludesCAs ? .clients : nil
+                ? .onlyCACerts
+                : !self.distributionPoints.isEmpty ? .distributionPoint : self.excludesCAs ? .onlyUserCerts : nil
         }
     }
 
@@ -45,7 +46,9 @@ struct CRLScope {
         if self.limitation == .onlySomeReasons || self.limitation == .onlyAttributeCerts { return [] }
         let kinds = (self.excludesEndEntities ? [] : [false]) + (self.excludesCAs ? [] : [true])
         return kinds.flatMap { kind in
-            (self.points.isEmpty ? [[]] : self.points).map { Partition(isForCAs: kind, point: $0) }
+            (self.distributionPoints.isEmpty ? [[]] : self.distributionPoints).map {
+                Partition(isForCAs: kind, distributionPoint: $0)
+            }
         }
     }
 

@@ -15,7 +15,7 @@ package struct CRLStore: Sendable {
         /// A delta CRL.
         case delta
         /// The CRL covers only CA, only end-entity or only attribute certificates.
-        case onlyCACerts, clients, onlyAttributeCerts
+        case onlyCACerts, onlyUserCerts, onlyAttributeCerts
         /// The CRL covers only some revocation reasons.
         case onlySomeReasons
         /// The CRL covers only certificates that name its distribution point.
@@ -45,7 +45,7 @@ package struct CRLStore: Sendable {
     /// Indices into `issuers` by DER name; several CAs may share a name.
     private var issuerIndices: [[UInt8]: [Int]] = [:]
     /// Serial numbers revoked by indirect CRLs, keyed by the certificate's issuer.
-    private var revokedByOthers: [[UInt8]: Set<[UInt8]>] = [:]
+    private var indirectlyRevokedSerials: [[UInt8]: Set<[UInt8]>] = [:]
 
     /// Loads one or more CRLs per CA.
     ///
@@ -57,7 +57,7 @@ package struct CRLStore: Sendable {
         // Certificates with the same name and key belong to one CA.
         var owners: [(key: [UInt8], certificates: [GnuTLSCertificate])] = []
         for certificate in authorities.compactMap({ GnuTLSCertificate(der: $0) }) {
-            let key = certificate.key
+            let key = certificate.publicKeyHash
             if let index = self.issuerIndices[certificate.subject]?.first(where: { owners[$0].key == key }) {
                 owners[index].certificates.append(certificate)
             } else {
@@ -66,22 +66,22 @@ package struct CRLStore: Sendable {
             }
         }
         var (lists, digests) = (owners.map { _ in [CRL]() }, [[UInt8]]())
-        for bytes in try Self.lists(in: file) {
+        for bytes in try Self.splitCRLs(in: file) {
             let list = try CRL(bytes)
             let index = self.issuerIndices[list.issuer]?.first {
                 owners[$0].certificates.contains { list.isSigned(by: $0) }
             }
             guard let index else { throw .unknownIssuer(list.issuerName) }
             lists[index].append(list)
-            self.revokedByOthers.merge(list.entries.indirectEntries) { $0.union($1) }
-            if !list.bytes.isEmpty { digests.append(SHA256.hash(owners[index].key + list.bytes)) }
+            self.indirectlyRevokedSerials.merge(list.entries.indirectEntries) { $0.union($1) }
+            if !list.entryBytes.isEmpty { digests.append(SHA256.hash(owners[index].key + list.entryBytes)) }
         }
         self.digest = SHA256.hash(digests.sorted { $0.lexicographicallyPrecedes($1) }.flatMap(\.self))
         self.issuers = zip(owners, lists).map { CRLIssuer($0.certificates, lists: $1) }
         self.evaluateCAs(owners.map(\.certificates))
     }
 
-    private static func lists(in file: [UInt8]) throws(LoadError) -> [ArraySlice<UInt8>] {
+    private static func splitCRLs(in file: [UInt8]) throws(LoadError) -> [ArraySlice<UInt8>] {
         var lists: [ArraySlice<UInt8>] = []
         // DER begins with the tag of a sequence.
         if file.first == 0x30 {
@@ -114,7 +114,7 @@ package struct CRLStore: Sendable {
             certificates.contains(where: \.isRoot)
                 ? []
                 : certificates.compactMap { one in
-                    self.issuer(of: one).map {
+                    self.issuerIndex(of: one).map {
                         ($0, self.validUntil(of: one, from: $0, checksCRLs: self.issuers[$0].hasCRLs))
                     }
                 }
@@ -138,20 +138,20 @@ package struct CRLStore: Sendable {
                 nextUpdate: issuer.validUntil(forCAs: isAbove),
                 thisUpdate: issuer.thisUpdate,
                 // An end-entity-only CRL is sufficient unless the CA is a parent.
-                limitations: issuer.limitations.filter { $0 != .clients || isAbove },
+                limitations: issuer.limitations.filter { $0 != .onlyUserCerts || isAbove },
                 isUnchecked: isAbove && !issuer.hasCRLs
             )
         }
     }
 
     /// The index of the CA that issued a certificate.
-    private func issuer(of certificate: GnuTLSCertificate) -> Int? {
+    private func issuerIndex(of certificate: GnuTLSCertificate) -> Int? {
         self.issuerIndices[certificate.issuer]?.first { self.issuers[$0].hasIssued(certificate) }
     }
 
     /// Until when the CA at an index accepts a certificate; without `checksCRLs`, only indirect CRLs apply.
     private func validUntil(of certificate: GnuTLSCertificate, from index: Int, checksCRLs: Bool = true) -> Int {
-        if self.revokedByOthers[certificate.issuer]?.contains(certificate.serial) == true { return .min }
+        if self.indirectlyRevokedSerials[certificate.issuer]?.contains(certificate.serial) == true { return .min }
         return checksCRLs ? self.issuers[index].validUntil(of: certificate) : .max
     }
 
@@ -163,7 +163,7 @@ package struct CRLStore: Sendable {
     /// - Returns: True if an unexpired CRL of its issuer covers it without listing it, and likewise for each higher CA
     ///   that has CRLs.
     package func accepts(_ certificate: [UInt8], now: Int) -> Bool {
-        guard let certificate = GnuTLSCertificate(der: certificate), let index = self.issuer(of: certificate)
+        guard let certificate = GnuTLSCertificate(der: certificate), let index = self.issuerIndex(of: certificate)
         else { return false }
         return now <= min(self.validUntil(of: certificate, from: index), self.issuers[index].chainValidUntil)
     }

@@ -32,5 +32,5 @@ struct CertificateExtension {
     var kind: Kind? { self.identifier.dropLast() == [0x55, 0x1D] ? self.identifier.last.flatMap(Kind.init) : nil }
 
     /// The dotted OID, such as `2.999.1`.
-    var name: String { DERReader.dotted(self.identifier) }
+    var dottedOID: String { DERReader.dottedOID(self.identifier) }
 }

@@ -29,7 +29,7 @@ final class GnuTLSCertificate {
     deinit { gnutls_x509_crt_deinit(self.certificate) }
 
     /// Its subject's name, as `CN=Clients,O=Example`.
-    var name: String {
+    var subjectName: String {
         String(
             decoding: GnuTLSBytes.takeDatum { gnutls_x509_crt_get_dn3(self.certificate, $0, 0) } ?? [],
             as: UTF8.self
@@ -37,7 +37,7 @@ final class GnuTLSCertificate {
     }
 
     /// The hash of its public key.
-    var key: [UInt8] {
+    var publicKeyHash: [UInt8] {
         GnuTLSBytes.read { buffer, size in
             let bytes = buffer?.assumingMemoryBound(to: UInt8.self)
             return gnutls_x509_crt_get_key_id(self.certificate, GNUTLS_KEYID_USE_SHA256.rawValue, bytes, size)

@@ -16,7 +16,7 @@ package enum BackendProcess {
             .serverChannelOption(.backlog, value: 256)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let handler = DemoBackendHandler(name: kind.rawValue, behaviour: behaviour.value)
+                    let handler = DemoBackendHandler(name: kind.rawValue, simulator: behaviour.value)
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }
             }

@@ -7,18 +7,18 @@ import Terminal
 final class BackendSampler {
     private static let samplesPerLine = 20
 
-    private let behaviour: DemoBackendSimulator
+    private let simulator: DemoBackendSimulator
     private let loop: any EventLoop
     private var report = DemoBackendReport()
 
-    init(_ behaviour: DemoBackendSimulator, loop: any EventLoop) {
-        self.behaviour = behaviour
+    init(_ simulator: DemoBackendSimulator, loop: any EventLoop) {
+        self.simulator = simulator
         self.loop = loop
     }
 
     /// Samples until the event loop shuts down.
     func start() {
-        let next = UInt64(DemoBackendReport.moment(at: .now()) + 1) * UInt64(DemoBackendReport.interval.nanoseconds)
+        let next = UInt64(DemoBackendReport.tick(at: .now()) + 1) * UInt64(DemoBackendReport.interval.nanoseconds)
         loop.assumeIsolated().scheduleTask(deadline: .uptimeNanoseconds(next)) {
             self.sample()
             self.start()
@@ -26,10 +26,10 @@ final class BackendSampler {
     }
 
     private func sample() {
-        report.samples.append(.init(moment: DemoBackendReport.moment(at: .now()), inFlight: behaviour.inFlight))
+        report.samples.append(.init(tick: DemoBackendReport.tick(at: .now()), inFlight: simulator.inFlight))
         guard report.samples.count >= Self.samplesPerLine else { return }
-        report.requests = behaviour.requests
-        report.failures = behaviour.failures
+        report.requests = simulator.requests
+        report.failures = simulator.failures
         Console.print(report.line)
         report.samples = []
     }

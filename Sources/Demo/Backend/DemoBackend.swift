@@ -4,7 +4,7 @@ final class DemoBackend {
     let process: ChildProcess
     /// The listen port, or 0 until the backend reports it.
     private(set) var port = 0
-    private(set) var latest = DemoBackendReport()
+    private(set) var latestReport = DemoBackendReport()
     private var reader: LineReader
 
     init(kind: DemoBackendKind, log: String) throws {
@@ -18,7 +18,7 @@ final class DemoBackend {
     }
 
     /// The last reported number of in-flight requests.
-    var inFlight: Int { latest.samples.last?.inFlight ?? 0 }
+    var inFlight: Int { latestReport.samples.last?.inFlight ?? 0 }
 
     /// Reads the backend's output until EOF.
     func readToEnd() {
@@ -28,11 +28,11 @@ final class DemoBackend {
     /// Reads the available output and returns the new samples.
     func read() -> [DemoBackendReport.Sample] {
         var samples: [DemoBackendReport.Sample] = []
-        for line in reader.lines(timeout: 0) {
+        for line in reader.readLines(timeout: 0) {
             if port == 0 {
                 port = Int(line) ?? 0
             } else if let report = DemoBackendReport(line: line) {
-                latest = report
+                latestReport = report
                 samples += report.samples
             }
         }

@@ -9,27 +9,27 @@ final class DemoBackendHandler: ChannelInboundHandler {
     private static let limits = HeadLimits(headerSize: 32 * 1024, headerCount: 100)
 
     private let name: String
-    private let behaviour: DemoBackendSimulator
+    private let simulator: DemoBackendSimulator
     private let parser = HeadParser()
     private var received = ByteBuffer()
     private var isResponding = false
 
-    init(name: String, behaviour: DemoBackendSimulator) {
+    init(name: String, simulator: DemoBackendSimulator) {
         self.name = name
-        self.behaviour = behaviour
+        self.simulator = simulator
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         var bytes = unwrapInboundIn(data)
         received.writeBuffer(&bytes)
-        takeRequest(context)
+        parseNextRequest(context)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         context.close(promise: nil)
     }
 
-    private func takeRequest(_ context: ChannelHandlerContext) {
+    private func parseNextRequest(_ context: ChannelHandlerContext) {
         guard !isResponding, received.readableBytes > 0 else { return }
         var isHealthCheck = false
         let outcome = received.withUnsafeReadableBytes { bytes in
@@ -50,26 +50,26 @@ final class DemoBackendHandler: ChannelInboundHandler {
             }
             received.moveReaderIndex(forwardBy: length)
             received.discardReadBytes()
-            react(context, isHealthCheck: isHealthCheck, keepAlive: parser.request.keepAlive)
+            handleRequest(context, isHealthCheck: isHealthCheck, keepAlive: parser.request.keepAlive)
         }
     }
 
-    private func react(_ context: ChannelHandlerContext, isHealthCheck: Bool, keepAlive: Bool) {
+    private func handleRequest(_ context: ChannelHandlerContext, isHealthCheck: Bool, keepAlive: Bool) {
         let now = NIODeadline.now()
         let reaction =
             isHealthCheck
-            ? behaviour.healthReaction(now: now) : behaviour.begin(now: now, difficulty: .random(in: 0...1))
+            ? simulator.healthReaction(now: now) : simulator.beginRequest(now: now, difficulty: .random(in: 0...1))
         isResponding = true
         switch reaction {
         case .hangUp:
-            behaviour.end()
+            simulator.endRequest()
             context.close(promise: nil)
         case .respond(let status, let delay) where delay == .zero:
-            if !isHealthCheck { behaviour.end() }
+            if !isHealthCheck { simulator.endRequest() }
             respond(context, status: status, keepAlive: keepAlive)
         case .respond(let status, let delay):
             context.eventLoop.assumeIsolated().scheduleTask(in: delay) {
-                self.behaviour.end()
+                self.simulator.endRequest()
                 self.respond(context, status: status, keepAlive: keepAlive)
             }
         }
@@ -84,7 +84,7 @@ final class DemoBackendHandler: ChannelInboundHandler {
         let head = "HTTP/1.1 \(status) \(reason)\r\nContent-Length: \(body.utf8.count)\r\n\(connection)\r\n"
         context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: head + body)), promise: nil)
         if keepAlive {
-            takeRequest(context)
+            parseNextRequest(context)
         } else {
             context.close(promise: nil)
         }

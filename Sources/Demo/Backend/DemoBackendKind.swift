@@ -18,5 +18,5 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
     var weight: Int { self == .weak ? 1 : 2 }
 
     /// The concurrency limit, or nil for none.
-    var connectionsMax: Int? { self == .weak ? 3 : nil }
+    var maxConnections: Int? { self == .weak ? 3 : nil }
 }

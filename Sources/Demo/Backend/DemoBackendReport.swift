@@ -15,11 +15,11 @@ struct DemoBackendReport: Equatable {
 
     /// The number of requests in flight at one tick.
     struct Sample: Equatable {
-        var moment: Int
+        var tick: Int
         var inFlight: Int
     }
 
-    static func moment(at time: NIODeadline) -> Int {
+    static func tick(at time: NIODeadline) -> Int {
         Int(time.uptimeNanoseconds / UInt64(interval.nanoseconds))
     }
 
@@ -33,12 +33,12 @@ struct DemoBackendReport: Equatable {
         self.failures = failures
         for word in words.dropFirst(2) {
             let parts = word.split(separator: ":")
-            guard parts.count == 2, let moment = Int(parts[0]), let inFlight = Int(parts[1]) else { return nil }
-            samples.append(Sample(moment: moment, inFlight: inFlight))
+            guard parts.count == 2, let tick = Int(parts[0]), let inFlight = Int(parts[1]) else { return nil }
+            samples.append(Sample(tick: tick, inFlight: inFlight))
         }
     }
 
     var line: String {
-        (["\(requests)", "\(failures)"] + samples.map { "\($0.moment):\($0.inFlight)" }).joined(separator: " ")
+        (["\(requests)", "\(failures)"] + samples.map { "\($0.tick):\($0.inFlight)" }).joined(separator: " ")
     }
 }

@@ -34,7 +34,7 @@ final class DemoBackendSimulator {
     /// Starts a request.
     ///
     /// `difficulty`, from 0 to 1, scales its service time.
-    func begin(now: NIODeadline, difficulty: Double) -> Reaction {
+    func beginRequest(now: NIODeadline, difficulty: Double) -> Reaction {
         let others = inFlight
         inFlight += 1
         requests += 1
@@ -46,14 +46,14 @@ final class DemoBackendSimulator {
         let factor = 0.5 + difficulty
         func work(_ milliseconds: Double) -> TimeAmount { .microseconds(Int64(milliseconds * factor * 1_000)) }
         switch kind {
-        case .steady, .flaky: return .respond(status: 200, after: queue.wait(for: work(40), now: now))
-        case .slow: return .respond(status: 200, after: queue.wait(for: work(80), now: now))
+        case .steady, .flaky: return .respond(status: 200, after: queue.enqueue(for: work(40), now: now))
+        case .slow: return .respond(status: 200, after: queue.enqueue(for: work(80), now: now))
         // Quadratic: doubling the concurrency quadruples the service time.
         case .weak: return .respond(status: 200, after: work(min(10 + 20 * Double(others * others), 2_000)))
         }
     }
 
-    func end() {
+    func endRequest() {
         inFlight -= 1
     }
 

@@ -3,17 +3,17 @@ import NIOCore
 /// Simulates a FIFO queue with a fixed number of workers.
 struct WorkQueue {
     /// The time at which each worker becomes free.
-    private var free: [NIODeadline]
+    private var workerFreeTimes: [NIODeadline]
 
     init(workers: Int) {
-        free = Array(repeating: .uptimeNanoseconds(0), count: max(1, workers))
+        workerFreeTimes = Array(repeating: .uptimeNanoseconds(0), count: max(1, workers))
     }
 
     /// Enqueues a job of the given length, and returns the time until it completes.
-    mutating func wait(for work: TimeAmount, now: NIODeadline) -> TimeAmount {
+    mutating func enqueue(for work: TimeAmount, now: NIODeadline) -> TimeAmount {
         var next = 0
-        for index in free.indices where free[index] < free[next] { next = index }
-        free[next] = max(free[next], now) + work
-        return free[next] - now
+        for index in workerFreeTimes.indices where workerFreeTimes[index] < workerFreeTimes[next] { next = index }
+        workerFreeTimes[next] = max(workerFreeTimes[next], now) + work
+        return workerFreeTimes[next] - now
     }
 }

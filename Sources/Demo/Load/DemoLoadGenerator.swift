@@ -37,7 +37,7 @@ final class DemoLoadGenerator {
     }
 
     func read() {
-        for report in reader.lines(timeout: 0).compactMap(LoadResults.init(line:)) {
+        for report in reader.readLines(timeout: 0).compactMap(LoadResults.init(line:)) {
             if report.commandCount == commandCount, self.report.commandCount < commandCount { response = report }
             self.report = report
         }

@@ -6,12 +6,14 @@ final class LoadConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    private static let wire = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: demo\r\nUser-Agent: apus-demo\r\n\r\n")
+    private static let requestBytes = ByteBuffer(
+        string: "GET / HTTP/1.1\r\nHost: demo\r\nUser-Agent: apus-demo\r\n\r\n"
+    )
     private static let limits = HeadLimits(headerSize: 32 * 1024, headerCount: 100)
     /// The response timeout.
     private static let timeout = TimeAmount.seconds(15)
 
-    let node: Int
+    let nodeIndex: Int
     let generation: Int
     private let engine: LoadEngine
     private let parser = HeadParser()
@@ -21,26 +23,26 @@ final class LoadConnection: ChannelInboundHandler {
     private var deadline: Scheduled<Void>?
     private var idleSince = NIODeadline.now()
 
-    init(engine: LoadEngine, node: Int, generation: Int) {
+    init(engine: LoadEngine, nodeIndex: Int, generation: Int) {
         self.engine = engine
-        self.node = node
+        self.nodeIndex = nodeIndex
         self.generation = generation
     }
 
     /// Whether this idle connection can be reused.
-    func isUsable(idleMax: TimeAmount) -> Bool {
-        context?.channel.isActive == true && request == nil && .now() - idleSince < idleMax
+    func isUsable(maxIdle: TimeAmount) -> Bool {
+        context?.channel.isActive == true && request == nil && .now() - idleSince < maxIdle
     }
 
     /// Sends a request, and reports its outcome to the engine exactly once.
     func send(_ request: LoadRequest) {
         self.request = request
         guard let context, context.channel.isActive else {
-            lose()
+            failRequest()
             return
         }
         deadline = context.eventLoop.assumeIsolated().scheduleTask(in: Self.timeout) { self.close() }
-        context.writeAndFlush(wrapOutboundOut(Self.wire), promise: nil)
+        context.writeAndFlush(wrapOutboundOut(Self.requestBytes), promise: nil)
     }
 
     func close() {
@@ -56,7 +58,7 @@ final class LoadConnection: ChannelInboundHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        if request == nil { engine.ended(self) } else { lose() }
+        if request == nil { engine.removeIdleConnection(self) } else { failRequest() }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -87,15 +89,15 @@ final class LoadConnection: ChannelInboundHandler {
             engine.didReceiveResponse(
                 self,
                 status: parser.response.status,
-                began: request.began,
+                began: request.startTime,
                 keepAlive: parser.response.keepAlive
             )
         }
     }
 
-    private func lose() {
+    private func failRequest() {
         deadline?.cancel()
         request = nil
-        engine.lost(self)
+        engine.connectionLost(self)
     }
 }

@@ -9,17 +9,17 @@ final class LoadEngine {
     /// The maximum number of in-flight requests.
     ///
     /// More would only measure queueing.
-    static let inFlightMax = 400
+    static let maxInFlight = 400
     /// The maximum number of overdue requests sent at once after a stall.
-    private static let catchUpMax = 100
+    private static let maxCatchUpRequests = 100
     /// Keep-alive connections idle for longer are not reused, since the node may be about to close them.
-    private static let idleMax = TimeAmount.seconds(20)
+    private static let maxIdleTime = TimeAmount.seconds(20)
 
     private let loop: any EventLoop
     private var random = SystemRandomNumberGenerator()
     private var targets: LoadTargets
     private(set) var statistics: LoadStatistics
-    private var idle: [[LoadConnection]]
+    private var idleConnectionsByNode: [[LoadConnection]]
     private var inFlight = 0
     private var rate = 0
     private var nextArrival = NIODeadline.now()
@@ -31,7 +31,7 @@ final class LoadEngine {
         self.loop = loop
         targets = LoadTargets(shares: shares)
         statistics = LoadStatistics(nodes: shares.count)
-        idle = shares.map { _ in [] }
+        idleConnectionsByNode = shares.map { _ in [] }
     }
 
     /// Whether no request is in flight.
@@ -47,19 +47,19 @@ final class LoadEngine {
             self.rate = rate
             nextArrival = .now()
             scheduleArrival()
-        case .window: statistics.beginWindow()
+        case .startWindow: statistics.beginWindow()
         case .ports, .restarted: closeStaleConnections()
         case .end:
             wasStoppedByCommand = true
-            end()
+            stop()
         case .kill: break
         }
         return report
     }
 
-    func end() {
+    func stop() {
         isEnding = true
-        for connection in idle.joined() { connection.close() }
+        for connection in idleConnectionsByNode.joined() { connection.close() }
     }
 
     // MARK: Arrivals
@@ -69,16 +69,16 @@ final class LoadEngine {
         isTimerSet = true
         loop.assumeIsolated().scheduleTask(deadline: nextArrival) {
             self.isTimerSet = false
-            self.arrive()
+            self.sendDueRequests()
         }
     }
 
     /// Starts the requests that are due and schedules the next arrival of the Poisson process.
-    private func arrive() {
+    private func sendDueRequests() {
         let now = NIODeadline.now()
         var count = 0
         while nextArrival <= now, rate > 0, !isEnding {
-            if count < Self.catchUpMax { begin(now) }
+            if count < Self.maxCatchUpRequests { startRequest(now) }
             count += 1
             // At least a microsecond, though the logarithm may be 0.
             let gap = -log(Double.random(in: Double.leastNormalMagnitude...1, using: &random))
@@ -87,15 +87,15 @@ final class LoadEngine {
         scheduleArrival()
     }
 
-    private func begin(_ now: NIODeadline) {
-        guard inFlight < Self.inFlightMax else {
+    private func startRequest(_ now: NIODeadline) {
+        guard inFlight < Self.maxInFlight else {
             statistics.recordSkipped()
             return
         }
         inFlight += 1
         let time = Duration.nanoseconds(Int64(clamping: now.uptimeNanoseconds))
-        let order = targets.order(now: time, using: &random)
-        dispatch(LoadRequest(began: now, untriedNodes: order))
+        let order = targets.nodesToTry(now: time, using: &random)
+        dispatch(LoadRequest(startTime: now, untriedNodes: order))
     }
 
     // MARK: Connections
@@ -104,12 +104,12 @@ final class LoadEngine {
     private func dispatch(_ request: LoadRequest) {
         var request = request
         guard !request.untriedNodes.isEmpty else {
-            lose(onPurpose: false)
+            recordLostRequest(onPurpose: false)
             return
         }
         let node = request.untriedNodes.removeFirst()
-        while let connection = idle[node].popLast() {
-            if connection.isUsable(idleMax: Self.idleMax) {
+        while let connection = idleConnectionsByNode[node].popLast() {
+            if connection.isUsable(maxIdle: Self.maxIdleTime) {
                 connection.send(request)
                 return
             }
@@ -120,7 +120,7 @@ final class LoadEngine {
 
     private func connect(to node: Int, for request: LoadRequest) {
         let target = targets.targets[node]
-        let connection = LoadConnection(engine: self, node: node, generation: target.generation)
+        let connection = LoadConnection(engine: self, nodeIndex: node, generation: target.generation)
         let bound = NIOLoopBound(connection, eventLoop: loop)
         ClientBootstrap(group: loop)
             .connectTimeout(.seconds(2))
@@ -134,14 +134,14 @@ final class LoadEngine {
             .whenComplete { result in
                 switch result {
                 case .success: connection.send(request)
-                case .failure: self.refused(request, by: node)
+                case .failure: self.handleConnectFailure(request, by: node)
                 }
             }
     }
 
-    private func refused(_ request: LoadRequest, by node: Int) {
+    private func handleConnectFailure(_ request: LoadRequest, by node: Int) {
         let now = Duration.nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds))
-        targets.refused(node, now: now)
+        targets.recordConnectFailure(node, now: now)
         if !request.untriedNodes.isEmpty { statistics.recordFailover() }
         dispatch(request)
     }
@@ -150,37 +150,37 @@ final class LoadEngine {
     func didReceiveResponse(_ connection: LoadConnection, status: Int, began: NIODeadline, keepAlive: Bool) {
         inFlight -= 1
         let latency = Duration.nanoseconds((NIODeadline.now() - began).nanoseconds)
-        statistics.recordResponse(status: status, node: connection.node, latency: latency)
-        let isCurrent = targets.targets[connection.node].generation == connection.generation
+        statistics.recordResponse(status: status, node: connection.nodeIndex, latency: latency)
+        let isCurrent = targets.targets[connection.nodeIndex].generation == connection.generation
         if keepAlive, isCurrent, !isEnding {
-            idle[connection.node].append(connection)
+            idleConnectionsByNode[connection.nodeIndex].append(connection)
         } else {
             connection.close()
         }
     }
 
     /// Records that a connection closed before its response arrived.
-    func lost(_ connection: LoadConnection) {
-        let target = targets.targets[connection.node]
-        lose(onPurpose: target.isKilled && connection.generation == target.generation)
+    func connectionLost(_ connection: LoadConnection) {
+        let target = targets.targets[connection.nodeIndex]
+        recordLostRequest(onPurpose: target.isKilled && connection.generation == target.generation)
     }
 
-    private func lose(onPurpose: Bool) {
+    private func recordLostRequest(onPurpose: Bool) {
         inFlight -= 1
         statistics.recordLost(onPurpose: onPurpose)
     }
 
     /// Removes a connection that closed while idle.
-    func ended(_ connection: LoadConnection) {
-        idle[connection.node].removeAll { $0 === connection }
+    func removeIdleConnection(_ connection: LoadConnection) {
+        idleConnectionsByNode[connection.nodeIndex].removeAll { $0 === connection }
     }
 
     /// Closes idle connections to node processes that have been replaced.
     private func closeStaleConnections() {
-        for node in idle.indices {
+        for node in idleConnectionsByNode.indices {
             let generation = targets.targets[node].generation
-            let former = idle[node].filter { $0.generation != generation }
-            idle[node].removeAll { $0.generation != generation }
+            let former = idleConnectionsByNode[node].filter { $0.generation != generation }
+            idleConnectionsByNode[node].removeAll { $0.generation != generation }
             for connection in former { connection.close() }
         }
     }

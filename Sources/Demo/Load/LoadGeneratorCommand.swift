@@ -9,7 +9,7 @@ enum LoadGeneratorCommand: Equatable {
     /// Send this many requests a second, 1 to 10,000.
     case rate(Int)
     /// Start a new latency measurement window.
-    case window
+    case startWindow
     case end
 
     /// Parses a line, or returns nil if it is malformed.
@@ -23,7 +23,7 @@ enum LoadGeneratorCommand: Equatable {
         case ("back", 2) where numbers[0] >= 0 && Self.isPort(numbers[1]):
             self = .restarted(numbers[0], port: numbers[1])
         case ("rate", 1) where (1...10_000).contains(numbers[0]): self = .rate(numbers[0])
-        case ("window", 0): self = .window
+        case ("window", 0): self = .startWindow
         case ("end", 0): self = .end
         default: return nil
         }
@@ -35,7 +35,7 @@ enum LoadGeneratorCommand: Equatable {
         case .kill(let node): "kill \(node)"
         case .restarted(let node, let port): "back \(node) \(port)"
         case .rate(let rate): "rate \(rate)"
-        case .window: "window"
+        case .startWindow: "window"
         case .end: "end"
         }
     }

@@ -26,7 +26,7 @@ package enum LoadProcess {
                 guard let order = LoadGeneratorCommand(line: line) else { return }
                 loop.execute { Console.print(engine.value.execute(order).line) }
             },
-            end: { loop.execute { engine.value.end() } }
+            end: { loop.execute { engine.value.stop() } }
         )
         var steps = 0
         var endBegan: ContinuousClock.Instant?

@@ -2,7 +2,7 @@ import NIOCore
 
 /// A generated request and its start time.
 struct LoadRequest {
-    let began: NIODeadline
+    let startTime: NIODeadline
     /// The nodes not yet tried, in order.
     var untriedNodes: [Int]
 }

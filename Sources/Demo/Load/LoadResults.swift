@@ -3,9 +3,9 @@ import FoundationEssentials
 /// The load generator's cumulative results, printed as a JSON line on its stdout.
 struct LoadResults: Codable, Equatable {
     /// Response counts by status class, from 1xx at index 0 to 5xx at index 4.
-    var responses = [0, 0, 0, 0, 0]
+    var responsesByStatusClass = [0, 0, 0, 0, 0]
     /// Requests that got no complete response, or that no node accepted.
-    var broken = 0
+    var noResponseCount = 0
     /// Requests in flight on a node when the demo killed it.
     var lostToKill = 0
     /// Requests sent to another node because the first was down.
@@ -27,21 +27,22 @@ struct LoadResults: Codable, Equatable {
     var commandCount = 0
 
     private enum CodingKeys: String, CodingKey {
-        case responses = "answers", broken, lostToKill = "cut", failedOver = "moved", skipped = "heldBack",
+        case responsesByStatusClass = "answers", noResponseCount = "broken", lostToKill = "cut", failedOver = "moved",
+            skipped = "heldBack",
             responsesByNode = "answersByNode", windowResponses = "windowAnswers", windowP50, windowP99, p50, p99,
             commandCount = "orders"
     }
 
-    var responseCount: Int { responses.reduce(0, +) }
+    var responseCount: Int { responsesByStatusClass.reduce(0, +) }
     /// Client-visible failures, excluding requests lost to the deliberate kill.
-    var failures: Int { broken + responses[4] }
+    var failures: Int { noResponseCount + responsesByStatusClass[4] }
 
     init() {}
 
     /// Parses a line, or returns nil if it is malformed.
     init?(line: String) {
         guard let report = try? JSONDecoder().decode(LoadResults.self, from: Data(line.utf8)),
-            report.responses.count == 5
+            report.responsesByStatusClass.count == 5
         else { return nil }
         self = report
     }

@@ -9,7 +9,7 @@ struct LoadStatistics {
     }
 
     mutating func recordResponse(status: Int, node: Int, latency: Duration) {
-        report.responses[min(max(status / 100, 1), 5) - 1] += 1
+        report.responsesByStatusClass[min(max(status / 100, 1), 5) - 1] += 1
         report.responsesByNode[node] += 1
         window.record(latency)
         overall.record(latency)
@@ -19,7 +19,7 @@ struct LoadStatistics {
     ///
     /// `onPurpose` is true if the demo killed its node.
     mutating func recordLost(onPurpose: Bool) {
-        if onPurpose { report.lostToKill += 1 } else { report.broken += 1 }
+        if onPurpose { report.lostToKill += 1 } else { report.noResponseCount += 1 }
     }
 
     mutating func recordFailover() {

@@ -1,7 +1,7 @@
 /// The nodes that requests are sent to, each with its share of the clients.
 struct LoadTargets {
     /// How long clients avoid a node that refused a connection.
-    static let avoidance = Duration.milliseconds(250)
+    static let connectFailureBackoff = Duration.milliseconds(250)
 
     /// The clients' view of a node.
     struct Target: Equatable {
@@ -30,16 +30,16 @@ struct LoadTargets {
             for (node, port) in zip(targets.indices, ports) { replace(node, port: port) }
         case .kill(let node) where targets.indices.contains(node): targets[node].isKilled = true
         case .restarted(let node, let port) where targets.indices.contains(node): replace(node, port: port)
-        case .kill, .restarted, .rate, .window, .end: break
+        case .kill, .restarted, .rate, .startWindow, .end: break
         }
     }
 
-    mutating func refused(_ node: Int, now: Duration) {
-        targets[node].avoidedUntil = now + Self.avoidance
+    mutating func recordConnectFailure(_ node: Int, now: Duration) {
+        targets[node].avoidedUntil = now + Self.connectFailureBackoff
     }
 
     /// Returns the nodes to try in weighted random order, with recently refusing nodes last.
-    func order(now: Duration, using random: inout some RandomNumberGenerator) -> [Int] {
+    func nodesToTry(now: Duration, using random: inout some RandomNumberGenerator) -> [Int] {
         var rest = targets.indices.filter { targets[$0].avoidedUntil <= now }
         let avoided = targets.indices.filter { targets[$0].avoidedUntil > now }
         var order: [Int] = []

@@ -26,7 +26,7 @@ struct DemoConfiguration {
 
             """
         for backend in backends {
-            let max = backend.kind.connectionsMax.map { ", max_connections: \($0)" } ?? ""
+            let max = backend.kind.maxConnections.map { ", max_connections: \($0)" } ?? ""
             text += "      - {name: \(backend.kind.rawValue), address: \"127.0.0.1:\(backend.port)\", "
             text += "weight: \(backend.kind.weight)\(max)}\n"
         }

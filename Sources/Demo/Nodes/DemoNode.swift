@@ -57,7 +57,7 @@ final class DemoNode {
 
     /// Returns whether the node is ready, and records its port.
     func isReady() -> Bool {
-        if dashboardURL == nil { dashboardURL = reader?.lines(timeout: 0).first.map { "http://127.0.0.1:\($0)/" } }
+        if dashboardURL == nil { dashboardURL = reader?.readLines(timeout: 0).first.map { "http://127.0.0.1:\($0)/" } }
         guard dashboardURL != nil, let status = try? admin.status(), status.ready,
             let listener = status.listeners.first,
             case .ip(_, let port)? = Endpoint(text: listener.address)

@@ -3,17 +3,18 @@ import Glibc
 /// The open file limit of this process and its children.
 enum FileLimit {
     /// The descriptors that a demo process needs for connections to and from the others, plus headroom.
-    static let needed = 1_024
+    static let requiredDescriptors = 1_024
 
     /// Raises the soft limit to `requiredDescriptors`, or throws if the hard limit is lower.
-    static func ensure() throws(DemoError) {
+    static func raiseIfNeeded() throws(DemoError) {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return }
-        guard limit.rlim_cur < rlim_t(needed) else { return }
+        guard limit.rlim_cur < rlim_t(requiredDescriptors) else { return }
         let most = limit.rlim_max
-        limit.rlim_cur = min(rlim_t(needed), most)
-        guard most >= rlim_t(needed), setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
-            throw .tooFewFiles(Int(clamping: most))
+        limit.rlim_cur = min(rlim_t(requiredDescriptors), most)
+        guard most >= rlim_t(requiredDescriptors), setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0
+        else {
+            throw .fileLimitTooLow(Int(clamping: most))
         }
     }
 }

@@ -4,34 +4,34 @@ struct LineReader {
     /// The maximum line length.
     ///
     /// A longer line is treated as EOF.
-    private static let lineSizeMax = 65_536
+    private static let maxLineSize = 65_536
 
     let descriptor: Int32
     /// Whether EOF was reached.
     private(set) var isAtEnd = false
-    private var partial: [UInt8] = []
+    private var partialLine: [UInt8] = []
 
     init(_ descriptor: Int32) {
         self.descriptor = descriptor
     }
 
     /// Waits up to `timeout` milliseconds for input, or forever if negative, and returns the complete lines.
-    mutating func lines(timeout: Int32) -> [String] {
+    mutating func readLines(timeout: Int32) -> [String] {
         guard !isAtEnd else { return [] }
         var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&entry, 1, timeout) > 0 else { return [] }
         var chunk = [UInt8](repeating: 0, count: 4_096)
         let count = read(descriptor, &chunk, chunk.count)
         if count < 0, errno == EINTR || errno == EAGAIN { return [] }
-        guard count > 0, partial.count <= Self.lineSizeMax else {
+        guard count > 0, partialLine.count <= Self.maxLineSize else {
             isAtEnd = true
             return []
         }
-        partial += chunk[..<count]
+        partialLine += chunk[..<count]
         var lines: [String] = []
-        while let end = partial.firstIndex(of: UInt8(ascii: "\n")) {
-            lines.append(String(decoding: partial[..<end], as: UTF8.self))
-            partial.removeSubrange(...end)
+        while let end = partialLine.firstIndex(of: UInt8(ascii: "\n")) {
+            lines.append(String(decoding: partialLine[..<end], as: UTF8.self))
+            partialLine.removeSubrange(...end)
         }
         return lines
     }

@@ -17,7 +17,7 @@ package enum ParentWatch {
     private static func listen(_ line: (String) -> Void, _ end: () -> Void) {
         var reader = LineReader(STDIN_FILENO)
         while !reader.isAtEnd {
-            for text in reader.lines(timeout: -1) { line(text) }
+            for text in reader.readLines(timeout: -1) { line(text) }
         }
         end()
     }

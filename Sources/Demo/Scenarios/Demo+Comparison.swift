@@ -7,12 +7,12 @@ extension Demo {
     /// The request rate during the comparison, about three quarters of the backends' capacity.
     private static let comparisonRate = 400
     /// The time for counts and queues to reach a steady state.
-    private static let settling = Duration.milliseconds(300)
+    private static let settleTime = Duration.milliseconds(300)
 
     /// Measures the cluster under load, and then the same nodes without a cluster under the same load.
     func playComparison(until due: ContinuousClock.Instant) throws {
         sendToBackends("calm")
-        standaloneNodes = (1...Self.shares.count).map { DemoNode(name: "lone-\($0)", files: files) }
+        standaloneNodes = (1...Self.clientShares.count).map { DemoNode(name: "lone-\($0)", files: files) }
         for node in standaloneNodes { try node.start(backendPorts, cluster: nil) }
         try sendLoadCommand(.rate(Self.comparisonRate))
         for node in standaloneNodes { try awaitReady(node) }
@@ -20,15 +20,15 @@ extension Demo {
         _ = try wait(atMost: .seconds(4)) {
             (self.nodes + self.standaloneNodes).allSatisfy { ($0.backends() ?? []).allSatisfy { $0.state == .up } }
         }
-        try hold(until: .now + Self.settling)
-        let window = max(.milliseconds(700), (due - ContinuousClock.now - Self.settling) / 2)
+        try keepRunning(until: .now + Self.settleTime)
+        let window = max(.milliseconds(700), (due - ContinuousClock.now - Self.settleTime) / 2)
         eventLog.log(
             "\(Self.comparisonRate) requests a second, to the cluster for \(DemoNumberFormat.seconds(window)) ..."
         )
         let with = try measure(window)
         isTargetingCluster = false
         try sendLoadCommand(.ports(standaloneNodes.map(\.port)))
-        try hold(until: .now + Self.settling)
+        try keepRunning(until: .now + Self.settleTime)
         eventLog.log("  ... and to the same three nodes without a cluster for \(DemoNumberFormat.seconds(window))")
         let without = try measure(window)
         let result = DemoComparison(rate: Self.comparisonRate, clustered: with, standalone: without)
@@ -38,12 +38,12 @@ extension Demo {
     }
 
     private func measure(_ window: Duration) throws -> DemoComparison.RunResult {
-        try sendLoadCommand(.window)
-        let first = DemoBackendReport.moment(at: .now())
+        try sendLoadCommand(.startWindow)
+        let first = DemoBackendReport.tick(at: .now())
         let began = ContinuousClock.now
-        evenness = LoadEvenness(weights: DemoBackendKind.allCases.map(\.weight), moments: first...Int.max)
-        try hold(until: began + window)
-        let report = try sendLoadCommand(.window)
+        evenness = LoadEvenness(weights: DemoBackendKind.allCases.map(\.weight), ticks: first...Int.max)
+        try keepRunning(until: began + window)
+        let report = try sendLoadCommand(.startWindow)
         defer { evenness = nil }
         return DemoComparison.RunResult(
             seconds: (ContinuousClock.now - began).inSeconds,
@@ -57,15 +57,15 @@ extension Demo {
     private func returnToCluster() throws {
         isTargetingCluster = true
         try sendLoadCommand(.ports(nodes.map(\.port)))
-        try sendLoadCommand(.rate(Self.rate))
+        try sendLoadCommand(.rate(Self.requestsPerSecond))
         sendToBackends("moody")
         // Let requests to the standalone nodes complete first.
-        try hold(until: .now + .seconds(1))
+        try keepRunning(until: .now + .seconds(1))
         for node in standaloneNodes {
             guard let process = node.process else { continue }
             process.send(signal: SIGTERM)
             guard process.waitForExit(until: .now + .seconds(10)) == .exited(0) else {
-                throw DemoError.endedBadly([node.name], log: files.log(of: node.name))
+                throw DemoError.uncleanExit([node.name], log: files.log(of: node.name))
             }
         }
         standaloneNodes = []

@@ -9,7 +9,7 @@ extension Demo {
         let began = ContinuousClock.now
         let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
         let inFlight = inFlight(at: kind)
-        try command(.drain(true), kind, at: drainer)
+        try sendBackendCommand(.drain(true), kind, at: drainer)
         let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
         eventLog.log(
             "drain of \(target) requested via \(drainer.name), \(inFlight) in flight there: "
@@ -22,13 +22,13 @@ extension Demo {
             let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
             eventLog.log("  nothing in flight there any more after \(took); none was cut off")
         }
-        try hold(until: due - max(.zero, due - began) * 0.3)
-        try command(.drain(false), kind, at: undrainer)
+        try keepRunning(until: due - max(.zero, due - began) * 0.3)
+        try sendBackendCommand(.drain(false), kind, at: undrainer)
         let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
         eventLog.log(
             "  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all three"))"
         )
-        try hold(until: due)
+        try keepRunning(until: due)
     }
 
     /// The sum of all nodes' local in-flight counts for a backend.

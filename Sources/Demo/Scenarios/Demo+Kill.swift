@@ -8,12 +8,12 @@ extension Demo {
         let node = nodes[0]
         let others = Array(nodes.dropFirst())
         let inFlight = (node.backends() ?? []).reduce(0) { $0 + $1.inFlight.local }
-        let cutBefore = load?.report.lostToKill ?? 0
+        let cutBefore = loadGenerator?.report.lostToKill ?? 0
         try sendLoadCommand(.kill(0))
         let killed = ContinuousClock.now
         node.kill()
         eventLog.log(
-            "kill -9 \(node.name), which has \(Self.shares[0]) % of the clients and \(inFlight) requests in flight"
+            "kill -9 \(node.name), which has \(Self.clientShares[0]) % of the clients and \(inFlight) requests in flight"
         )
         let watchers = others.map(\.name).joined(separator: " and ")
         if try waitForState(of: node, among: others, atMost: .seconds(5), where: { $0 != .alive }) {
@@ -29,11 +29,11 @@ extension Demo {
             eventLog.log("  they did not declare it dead within 10 s")
         }
         // Only requests in flight at the kill were lost. Later ones went to other nodes.
-        let cut = (load?.report.lostToKill ?? 0) - cutBefore
+        let cut = (loadGenerator?.report.lostToKill ?? 0) - cutBefore
         eventLog.log("  \(cut) requests were cut off with it; all later ones went to the others")
-        try hold(until: began + max(.zero, due - began) * 0.75)
+        try keepRunning(until: began + max(.zero, due - began) * 0.75)
         try restart(node)
-        try hold(until: due)
+        try keepRunning(until: due)
     }
 
     private func restart(_ node: DemoNode) throws {
@@ -42,7 +42,7 @@ extension Demo {
         try awaitReady(node)
         try sendLoadCommand(.restarted(0, port: node.port))
         let ready = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
-        let joined = try wait(atMost: .seconds(5)) { self.nodes.allSatisfy { self.seesAll($0) } }
+        let joined = try wait(atMost: .seconds(5)) { self.nodes.allSatisfy { self.seesAllMembersAlive($0) } }
         let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
         let outcome = joined == nil ? "not all see it yet" : "all see it after \(took)"
         eventLog.log("  \(node.name) started again: ready after \(ready), its clients are back; \(outcome)")
@@ -60,7 +60,7 @@ extension Demo {
                 other.members().contains { $0.name == node.name && isAsWanted($0.state) }
             }
             if agree { return true }
-            try hold(until: .now + .milliseconds(10))
+            try keepRunning(until: .now + .milliseconds(10))
         }
         return false
     }

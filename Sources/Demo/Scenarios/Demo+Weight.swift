@@ -10,26 +10,26 @@ extension Demo {
         let began = ContinuousClock.now
         let length = max(.zero, due - began)
         let first = requestsByNode()
-        try hold(until: began + length * 0.35)
+        try keepRunning(until: began + length * 0.35)
         let before = RequestSplit(from: first, to: requestsByNode())
         let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
-        try command(.weight(weight), kind, at: node)
+        try sendBackendCommand(.weight(weight), kind, at: node)
         let took = try waitForAll { $0.weight == weight && $0.name == kind.rawValue }
         eventLog.log(
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
                 + DemoNumberFormat.outcome(took, "applied on all three")
         )
         let second = requestsByNode()
-        try hold(until: due - length * 0.1)
+        try keepRunning(until: due - length * 0.1)
         let after = RequestSplit(from: second, to: requestsByNode())
         eventLog.log(
             "  \(kind.rawValue) now gets \(after.text(of: kind, by: nodes.map(\.name))); "
                 + "before \(before.text(of: kind, by: nodes.map(\.name)))"
         )
-        try command(.weight(nil), kind, at: node)
+        try sendBackendCommand(.weight(nil), kind, at: node)
         let undone = try waitForAll { $0.weight == kind.weight && $0.name == kind.rawValue }
         eventLog.log("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
-        try hold(until: due)
+        try keepRunning(until: due)
     }
 
     /// The number of requests that each node has sent to each backend so far.
@@ -40,12 +40,12 @@ extension Demo {
     }
 
     /// Sends a backend command to a node.
-    func command(_ change: BackendCommand.Change, _ kind: DemoBackendKind, at node: DemoNode) throws {
+    func sendBackendCommand(_ change: BackendCommand.Change, _ kind: DemoBackendKind, at node: DemoNode) throws {
         let command = BackendCommand(pool: DemoConfiguration.pool, backend: kind.rawValue, change: change)
         do {
             _ = try node.admin.send(command)
         } catch {
-            throw DemoError.refused(node.name, "\(error)")
+            throw DemoError.commandRejected(node.name, "\(error)")
         }
     }
 

@@ -19,7 +19,7 @@ enum DemoScenario: String, CaseIterable {
     }
 
     /// The minimum time that the scenario needs.
-    var lengthMin: Duration {
+    var minLength: Duration {
         switch self {
         case .weight: .milliseconds(1_000)
         case .drain: .milliseconds(1_000)

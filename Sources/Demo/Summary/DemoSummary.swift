@@ -7,32 +7,36 @@ struct DemoSummary {
     var backends: [(kind: DemoBackendKind, line: DemoBackendReport)]
     /// Nil if the comparison did not run.
     var comparison: DemoComparison?
-    var omitted: [DemoScenario]
+    var omittedScenarios: [DemoScenario]
     var elapsed: Duration
 
     var lines: [String] {
         let tenths = Int(max(elapsed.inSeconds, 0) * 10)
-        var lines = ["", "apus demo ran for \(tenths / 10).\(tenths % 10) s", ""] + totals + [""] + shares + [""]
+        var lines =
+            ["", "apus demo ran for \(tenths / 10).\(tenths % 10) s", ""] + totalLines + [""] + backendShareLines + [""]
         if let comparison {
             lines += comparison.lines
         } else {
             lines.append("no comparison with standalone nodes: run the demo for longer")
         }
-        if !omitted.isEmpty {
-            lines.append("skipped because --seconds is too short: \(omitted.map(\.title).joined(separator: "; "))")
+        if !omittedScenarios.isEmpty {
+            lines.append(
+                "skipped because --seconds is too short: \(omittedScenarios.map(\.title).joined(separator: "; "))"
+            )
         }
         return lines
     }
 
-    private var totals: [String] {
+    private var totalLines: [String] {
         let seconds = max(elapsed.inSeconds, 0.001)
         var totals = TextTable([
-            ("requests", .left), (DemoNumberFormat.count(load.responseCount + load.broken + load.lostToKill), .left),
+            ("requests", .left),
+            (DemoNumberFormat.count(load.responseCount + load.noResponseCount + load.lostToKill), .left),
         ])
         totals.add([
             "rate", "\(DemoNumberFormat.count(Int(Double(load.responseCount) / seconds))) responses per second",
         ])
-        let classes = load.responses.enumerated().filter { $0.element > 0 }
+        let classes = load.responsesByStatusClass.enumerated().filter { $0.element > 0 }
             .map { "\($0.offset + 1)xx \(DemoNumberFormat.count($0.element))" }
         totals.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
         totals.add([
@@ -41,7 +45,7 @@ struct DemoSummary {
         totals.add([
             "failures seen by clients",
             "\(DemoNumberFormat.count(load.failures)) "
-                + "(\(DemoNumberFormat.count(load.responses[4])) got 5xx, \(DemoNumberFormat.count(load.broken)) got no response)",
+                + "(\(DemoNumberFormat.count(load.responsesByStatusClass[4])) got 5xx, \(DemoNumberFormat.count(load.noResponseCount)) got no response)",
         ])
         totals.add([
             "cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (on purpose; not among the failures)",
@@ -53,7 +57,7 @@ struct DemoSummary {
         return totals.lines
     }
 
-    private var shares: [String] {
+    private var backendShareLines: [String] {
         var table = TextTable([
             ("BACKEND", .left), ("BEHAVIOUR", .left), ("REQUESTS", .right), ("SHARE", .right), ("FAILED", .right),
         ])

@@ -3,19 +3,19 @@
 /// A value of 1 is perfectly even.
 struct LoadEvenness {
     private let weights: [Int]
-    private let moments: ClosedRange<Int>
-    private var counts: [Int: [Int?]] = [:]
+    private let ticks: ClosedRange<Int>
+    private var inFlightByTick: [Int: [Int?]] = [:]
 
     /// Creates a measurement over a range of ticks.
-    init(weights: [Int], moments: ClosedRange<Int>) {
+    init(weights: [Int], ticks: ClosedRange<Int>) {
         self.weights = weights
-        self.moments = moments
+        self.ticks = ticks
     }
 
     /// Adds a backend's samples.
     mutating func add(_ samples: [DemoBackendReport.Sample], of backend: Int) {
-        for sample in samples where moments.contains(sample.moment) {
-            counts[sample.moment, default: Array(repeating: nil, count: weights.count)][backend] = sample.inFlight
+        for sample in samples where ticks.contains(sample.tick) {
+            inFlightByTick[sample.tick, default: Array(repeating: nil, count: weights.count)][backend] = sample.inFlight
         }
     }
 
@@ -23,7 +23,7 @@ struct LoadEvenness {
     var maxOverMean: Double? {
         var sum = 0.0
         var count = 0
-        for moment in counts.values {
+        for moment in inFlightByTick.values {
             let known = moment.compactMap { $0 }
             guard known.count == weights.count, known.contains(where: { $0 > 0 }) else { continue }
             let loads = zip(known, weights).map { Double($0) / Double(max(1, $1)) }

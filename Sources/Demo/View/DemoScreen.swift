@@ -4,9 +4,9 @@ import Terminal
 final class DemoScreen {
     private static let interval = Duration.milliseconds(500)
 
-    private var before: DemoView.Snapshot?
-    private var last: ContinuousClock.Instant?
-    private var isLeft = false
+    private var previous: DemoView.Snapshot?
+    private var lastDrawTime: ContinuousClock.Instant?
+    private var isRestored = false
 
     /// Enters full-screen mode.
     init() {
@@ -14,21 +14,21 @@ final class DemoScreen {
     }
 
     /// Whether it is time to draw again.
-    var isDue: Bool { last.map { .now - $0 >= Self.interval } ?? true }
+    var isDue: Bool { lastDrawTime.map { .now - $0 >= Self.interval } ?? true }
 
     /// Redraws the screen with a new snapshot.
-    func draw(_ now: DemoView.Snapshot, elapsed: Duration, story: [String]) {
-        Screen.draw { _ in DemoView(now: now, before: before).lines(elapsed: elapsed, story: story) }
+    func draw(_ now: DemoView.Snapshot, elapsed: Duration, events: [String]) {
+        Screen.draw { _ in DemoView(current: now, previous: previous).lines(elapsed: elapsed, events: events) }
         // Compute rates over a full second, so that they are steady enough to read.
-        if before.map({ now.time - $0.time >= .seconds(1) }) ?? true { before = now }
-        last = now.time
+        if previous.map({ now.time - $0.time >= .seconds(1) }) ?? true { previous = now }
+        lastDrawTime = now.time
     }
 
     /// Restores the terminal.
     ///
     /// Further calls do nothing.
     func leave() {
-        if !isLeft { Screen.leave() }
-        isLeft = true
+        if !isRestored { Screen.leave() }
+        isRestored = true
     }
 }

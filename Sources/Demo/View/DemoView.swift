@@ -19,33 +19,33 @@ struct DemoView {
     }
 
     /// The number of event log lines shown.
-    private static let storyLinesMax = 8
+    private static let maxEventLines = 8
 
-    let now: Snapshot
-    let before: Snapshot?
+    let current: Snapshot
+    let previous: Snapshot?
 
-    func lines(elapsed: Duration, story: [String]) -> [ScreenLine] {
+    func lines(elapsed: Duration, events: [String]) -> [ScreenLine] {
         let title =
-            "apus demo: \(now.nodes.count) nodes, \(now.backends.count) backends, \(Int(elapsed.inSeconds)) s "
+            "apus demo: \(current.nodes.count) nodes, \(current.backends.count) backends, \(Int(elapsed.inSeconds)) s "
             + "(Ctrl-C to quit)"
-        var lines = [ScreenLine(text: title, style: .heading), ScreenLine(text: "dashboard: \(now.dashboardURL)")]
+        var lines = [ScreenLine(text: title, style: .heading), ScreenLine(text: "dashboard: \(current.dashboardURL)")]
         lines += nodeLines + [ScreenLine(text: "")] + backendLines + [ScreenLine(text: "")] + loadLines
         lines.append(ScreenLine(text: ""))
-        lines += story.suffix(Self.storyLinesMax).map { ScreenLine(text: $0) }
+        lines += events.suffix(Self.maxEventLines).map { ScreenLine(text: $0) }
         return lines
     }
 
     private var nodeLines: [ScreenLine] {
         var table = TextTable([
             ("NODE", .left), ("STATE", .left), ("READY", .left), ("IN FLIGHT", .right), ("RESPONSES/S", .right),
-            ("(as \(now.observer) sees it)", .left),
+            ("(as \(current.observer) sees it)", .left),
         ])
         var styles = [ScreenLine.Style.heading]
-        for (index, name) in now.nodes.enumerated() {
-            let member = now.members.first { $0.name == name }
-            let isThere = now.reports[index] != nil
+        for (index, name) in current.nodes.enumerated() {
+            let member = current.members.first { $0.name == name }
+            let isThere = current.reports[index] != nil
             let state = member?.state.rawValue ?? (isThere ? "standalone" : "gone")
-            let inFlight = now.reports[index].map { $0.reduce(0) { $0 + $1.inFlight.local } }
+            let inFlight = current.reports[index].map { $0.reduce(0) { $0 + $1.inFlight.local } }
             table.add([
                 name, state, member.map { $0.ready ? "yes" : "no" } ?? "-", inFlight.map { "\($0)" } ?? "-",
                 rate(of: index),
@@ -59,14 +59,14 @@ struct DemoView {
         var columns: [(title: String, alignment: TextTable.Alignment)] = [
             ("BACKEND", .left), ("BEHAVIOUR", .left), ("STATE", .left), ("WEIGHT", .right),
         ]
-        columns += now.nodes.map { (title: $0, alignment: .right) }
+        columns += current.nodes.map { (title: $0, alignment: .right) }
         columns += [("CLUSTER", .right), ("REQUESTS/S", .right)]
         var table = TextTable(columns)
         var styles = [ScreenLine.Style.heading]
-        for (index, backend) in now.backends.enumerated() {
-            let reports = now.reports.map { $0?.first { $0.name == backend.kind.rawValue } }
+        for (index, backend) in current.backends.enumerated() {
+            let reports = current.reports.map { $0?.first { $0.name == backend.kind.rawValue } }
             let first = reports.compactMap { $0 }.first
-            let earlier = before.map { $0.backends[index].line.requests }
+            let earlier = previous.map { $0.backends[index].line.requests }
             var cells = [backend.kind.rawValue, backend.kind.behaviour, first?.state.rawValue ?? "-"]
             cells.append(first.map { "\($0.weight)" } ?? "-")
             for report in reports { cells.append(report.map { "\($0.inFlight.local)" } ?? "-") }
@@ -83,12 +83,12 @@ struct DemoView {
     }
 
     private var loadLines: [ScreenLine] {
-        let load = now.load
+        let load = current.load
         let latency = "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))"
         let failures = "failures seen by clients: \(DemoNumberFormat.count(load.failures))"
         return [
             ScreenLine(
-                text: "clients: \(perSecond(load.responseCount, before?.load.responseCount)) responses per second, "
+                text: "clients: \(perSecond(load.responseCount, previous?.load.responseCount)) responses per second, "
                     + "\(DemoNumberFormat.count(load.responseCount)) in all, \(latency)"
             ),
             ScreenLine(
@@ -99,14 +99,14 @@ struct DemoView {
     }
 
     private func rate(of node: Int) -> String {
-        guard now.load.responsesByNode.indices.contains(node) else { return "-" }
-        let earlier = before?.load.responsesByNode ?? []
-        return perSecond(now.load.responsesByNode[node], earlier.indices.contains(node) ? earlier[node] : nil)
+        guard current.load.responsesByNode.indices.contains(node) else { return "-" }
+        let earlier = previous?.load.responsesByNode ?? []
+        return perSecond(current.load.responsesByNode[node], earlier.indices.contains(node) ? earlier[node] : nil)
     }
 
     private func perSecond(_ count: Int, _ earlier: Int?) -> String {
-        guard let before, let earlier else { return "-" }
-        let seconds = max((now.time - before.time).inSeconds, 0.001)
+        guard let previous, let earlier else { return "-" }
+        let seconds = max((current.time - previous.time).inSeconds, 0.001)
         return DemoNumberFormat.count(Int((Double(max(0, count - earlier)) / seconds).rounded()))
     }
 }

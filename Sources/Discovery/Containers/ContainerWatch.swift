@@ -21,7 +21,7 @@ package struct ContainerWatch: Sendable {
     /// The events that may change addresses.
     ///
     /// Exec events, such as health check runs, are too frequent.
-    private static let events = """
+    private static let eventFilter = """
         {"type":["container","network"],\
         "event":["start","die","pause","unpause","rename","health_status","connect","disconnect"]}
         """
@@ -39,7 +39,7 @@ package struct ContainerWatch: Sendable {
     ///   - reader: Parses labels for the listeners that containers may add routes to.
     package init(using request: @escaping ContainerEngineRequest, reader: LabelReader) {
         self.init(using: request, reader: reader, debounceInterval: .milliseconds(200), retryDelay: .seconds(1)) {
-            let file = try? FileContents(path: LocalNetworks.path, maxSize: 1 << 20)
+            let file = try? FileContents(path: LocalNetworks.routingTablePath, maxSize: 1 << 20)
             return LocalNetworks(String(decoding: file?.bytes ?? [], as: UTF8.self))
         }
     }
@@ -75,7 +75,7 @@ package struct ContainerWatch: Sendable {
             }
             while !Task.isCancelled {
                 let problem: String?
-                switch await self.follow(eventsError, publish) {
+                switch await self.watchEvents(eventsError, publish) {
                 case .ended: (problem, eventsError) = (nil, nil)
                 case .failed(let reason): (problem, eventsError) = (reason, nil)
                 case .eventsUnavailable(let reason): (problem, eventsError) = (reason, reason)
@@ -105,7 +105,7 @@ package struct ContainerWatch: Sendable {
     /// Publishes the state now and after each burst of events, until the stream ends.
     ///
     /// `eventsError`: The previous attempt's event stream error, if any.
-    private func follow(_ eventsError: String?, _ publish: (SourceState) -> Void) async -> WatchResult {
+    private func watchEvents(_ eventsError: String?, _ publish: (SourceState) -> Void) async -> WatchResult {
         // Negotiate the API version, because engines reject versions that are too old or too new.
         let ping = await self.request("/_ping", Self.timeout, nil)
         guard case .response(200, _, _) = ping else { return .failed(ping.errorMessage(of: "/_ping")) }
@@ -116,7 +116,7 @@ package struct ContainerWatch: Sendable {
         signaler.yield(count.next())
         let events = Task {
             defer { signaler.finish() }
-            let path = "\(version)/events?filters=\(PercentEncoding.encode(Self.events))"
+            let path = "\(version)/events?filters=\(PercentEncoding.encode(Self.eventFilter))"
             return await self.request(path, Self.resyncInterval) { _ in signaler.yield(count.next()) }
         }
         var listed = 0
@@ -165,7 +165,8 @@ extension ListFetchResult {
     /// An error message whose implied subject is the engine.
     fileprivate func errorMessage(of path: String) -> String {
         switch self {
-        case .response(let status, _, _): "responded to GET \(path) with status \(status); allow this request in the socket proxy"
+        case .response(let status, _, _):
+            "responded to GET \(path) with status \(status); allow this request in the socket proxy"
         case .failed(let reason): "did not respond: \(reason)"
         }
     }

@@ -81,7 +81,7 @@ struct ListedContainer: Decodable {
                 networks: networkOwner.networks(isShared: isShared),
                 ports: Set(own.portNumbers + networkOwner.portNumbers).sorted(),
                 isReady: own.isReady,
-                created: own.created
+                creationTime: own.created
             )
         }
     }

@@ -5,7 +5,7 @@ import Base
 /// On a host these are all bridges of its containers; in a container, the networks that it was given.
 struct LocalNetworks: Sendable {
     /// The kernel's routing table.
-    static let path = "/proc/net/route"
+    static let routingTablePath = "/proc/net/route"
 
     /// The network addresses and masks, with the first octet in the most significant bits.
     private let networks: [(address: UInt32, mask: UInt32)]

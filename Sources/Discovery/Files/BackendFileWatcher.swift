@@ -17,28 +17,32 @@ final class BackendFileWatcher: Sendable {
     private static let maxSettleTime = Duration.seconds(1)
 
     /// A file that is being written, or was recently.
-    private struct Unsettled {
+    private struct ChangingFile {
         /// The file's metadata after the last change.
         var stamp: FileStamp
         /// When that change was noticed.
-        var since: ContinuousClock.Instant
+        var lastChangeTime: ContinuousClock.Instant
         /// When its first change was noticed.
-        var began: ContinuousClock.Instant
+        var firstChangeTime: ContinuousClock.Instant
     }
 
     private struct State {
         /// The files as of their last reads, by path.
-        var known: [String: BackendFile] = [:]
-        var unsettled: [String: Unsettled] = [:]
+        var filesByPath: [String: BackendFile] = [:]
+        var unsettled: [String: ChangingFile] = [:]
         /// The paths of files that are still to be checked.
-        var waiting: [String] = []
+        var pendingPaths: [String] = []
 
         /// Whether a changed file may be read: it was not written recently, or has stayed unchanged for a moment.
-        mutating func settles(_ path: String, _ stamp: FileStamp?, at now: ContinuousClock.Instant) -> Bool {
+        mutating func checkSettled(_ path: String, _ stamp: FileStamp?, at now: ContinuousClock.Instant) -> Bool {
             var file = unsettled.removeValue(forKey: path)
             guard let stamp, stamp.isRecentlyModified else { return true }
-            if file?.stamp != stamp { file = Unsettled(stamp: stamp, since: now, began: file?.began ?? now) }
-            guard let file, now - file.since < settleTime, now - file.began < maxSettleTime else { return true }
+            if file?.stamp != stamp {
+                file = ChangingFile(stamp: stamp, lastChangeTime: now, firstChangeTime: file?.firstChangeTime ?? now)
+            }
+            guard let file, now - file.lastChangeTime < settleTime, now - file.firstChangeTime < maxSettleTime else {
+                return true
+            }
             unsettled[path] = file
             return false
         }
@@ -52,42 +56,42 @@ final class BackendFileWatcher: Sendable {
     /// continues on another thread.
     func check(at paths: [String], onResult listener: @escaping Handler) {
         let hasWork = state.withLock { state in
-            state.waiting += paths
-            return !state.waiting.isEmpty
+            state.pendingPaths += paths
+            return !state.pendingPaths.isEmpty
         }
         // If no thread can be created, the files wait for the next call.
-        if hasWork { _ = BlockingWorkThread.start { self.work(listener) } }
+        if hasWork { _ = BlockingWorkThread.start { self.checkPendingFiles(listener) } }
     }
 
     /// Forgets all files but these.
-    func keep(_ paths: Set<String>) {
+    func retainOnly(_ paths: Set<String>) {
         state.withLock { state in
-            state.known = state.known.filter { paths.contains($0.key) }
+            state.filesByPath = state.filesByPath.filter { paths.contains($0.key) }
             state.unsettled = state.unsettled.filter { paths.contains($0.key) }
         }
     }
 
     // MARK: On the thread
 
-    private func work(_ listener: Handler) {
+    private func checkPendingFiles(_ listener: Handler) {
         var later: [String] = []
-        while let path = state.withLock({ $0.waiting.popLast() }) {
+        while let path = state.withLock({ $0.pendingPaths.popLast() }) {
             if let result = loadList(of: path) { listener(path, result) } else { later.append(path) }
         }
-        if !later.isEmpty { state.withLock { $0.waiting += later } }
+        if !later.isEmpty { state.withLock { $0.pendingPaths += later } }
     }
 
     /// The list in a file; nil when the file must be checked again a moment later.
     private func loadList(of path: String) -> DiscoveryResult<BackendListEntry>? {
         let stamp = FileStamp(path: path)
         let (known, isSettled) = state.withLock { state -> (BackendFile?, Bool) in
-            if let known = state.known[path], known.stamp == stamp { return (known, true) }
-            return (nil, state.settles(path, stamp, at: .now))
+            if let known = state.filesByPath[path], known.stamp == stamp { return (known, true) }
+            return (nil, state.checkSettled(path, stamp, at: .now))
         }
         if let known { return known.result }
         guard isSettled else { return nil }
         let file = BackendFile(path: path)
-        state.withLock { $0.known[path] = file }
+        state.withLock { $0.filesByPath[path] = file }
         return file.result
     }
 }

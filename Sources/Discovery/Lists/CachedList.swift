@@ -26,7 +26,7 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
     /// Whether any lookup has completed, even with a failure.
     private(set) var hasResult = false
     /// Whether this node or a peer ever loaded the list, even if it was empty.
-    private(set) var wasRead = false
+    private(set) var wasLoaded = false
     /// When the current run of empty results began.
     private var emptySince: ContinuousClock.Instant?
     /// When the current run of failures began.
@@ -43,9 +43,9 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
         at now: ContinuousClock.Instant,
         hold: StaleListPolicy
     ) -> Bool {
-        let before = (values, hasResult, wasRead)
+        let before = (values, hasResult, wasLoaded)
         hasResult = true
-        if case .failed = result { wasRead = wasRead || fromPeers != nil } else { wasRead = true }
+        if case .failed = result { wasLoaded = wasLoaded || fromPeers != nil } else { wasLoaded = true }
         switch result {
         case .found(let found, _) where !found.isEmpty:
             values = found
@@ -64,7 +64,7 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
             }
             if let limit = hold.failed, now - max(since, confirmedAt ?? since) >= limit { values = [] }
         }
-        return before.0 != values || !before.1 || before.2 != wasRead
+        return before.0 != values || !before.1 || before.2 != wasLoaded
     }
 
     /// Records an empty result, and drops the list once the hold time has passed.

@@ -6,11 +6,11 @@ extension DiscoveryResult<BackendListEntry> {
     /// - Parameters:
     ///   - bytes: The content.
     ///   - name: The name to use in errors.
-    ///   - sizeMax: The maximum size in bytes.
+    ///   - maxSize: The maximum size in bytes.
     ///   - lifetime: How long the result is valid.
-    init(list bytes: [UInt8], named name: String, sizeMax: Int = Configuration.fileSizeLimit, lifetime: Duration) {
+    init(list bytes: [UInt8], named name: String, maxSize: Int = Configuration.fileSizeLimit, lifetime: Duration) {
         do throws(ConfigurationErrors) {
-            let list = try BackendListEntry.list(bytes: bytes, file: name, maxSize: sizeMax)
+            let list = try BackendListEntry.list(bytes: bytes, file: name, maxSize: maxSize)
             self =
                 list.isEmpty
                 ? .none(reason: "the list is empty", lifetime: lifetime) : .found(list, lifetime: lifetime)

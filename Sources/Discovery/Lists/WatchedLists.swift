@@ -20,11 +20,11 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         /// The names of the pools that use the list.
         fileprivate(set) var pools: Set<String> = []
         /// The number of lookups that returned no list.
-        fileprivate(set) var failures = 0
+        fileprivate(set) var failureCount = 0
         /// The number of consecutive failed lookups.
         fileprivate var consecutiveFailures = 0
-        fileprivate var began: ContinuousClock.Instant?
-        fileprivate var due: ContinuousClock.Instant
+        fileprivate var lastLookupTime: ContinuousClock.Instant?
+        fileprivate var nextLookupTime: ContinuousClock.Instant
     }
 
     /// How long an unused list is kept, so that it is available after a rejected reload or when an address returns.
@@ -37,7 +37,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     private var lists: [Key: List] = [:]
     /// When each list is looked up next, or forgotten if no pool needs it; lists that are being looked up are missing.
     private var schedule: [Key: ContinuousClock.Instant] = [:]
-    private var needs: [String: Set<Key>] = [:]
+    private var keysByPool: [String: Set<Key>] = [:]
 
     init(interval: ClosedRange<Duration>, hold: StaleListPolicy) {
         self.interval = interval
@@ -51,18 +51,18 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     var allHaveResults: Bool { lists.values.allSatisfy { $0.cached.hasResult || $0.pools.isEmpty } }
 
     /// The lists that a pool needs and that were never read.
-    func unread(of pool: String) -> [Key] { keys(of: pool).filter { lists[$0]?.cached.wasRead == false } }
+    func unloadedKeys(of pool: String) -> [Key] { keys(of: pool).filter { lists[$0]?.cached.wasLoaded == false } }
 
     /// The state of a list; nil when no pool needs it.
     subscript(key: Key) -> List? { lists[key] }
 
-    func keys(of pool: String) -> Set<Key> { needs[pool] ?? [] }
+    func keys(of pool: String) -> Set<Key> { keysByPool[pool] ?? [] }
 
     /// Sets the lists that a pool needs.
     mutating func setRequired(_ keys: Set<Key>, for pool: String, at now: ContinuousClock.Instant) {
-        let before = needs[pool] ?? []
+        let before = keysByPool[pool] ?? []
         guard keys != before else { return }
-        needs[pool] = keys.isEmpty ? nil : keys
+        keysByPool[pool] = keys.isEmpty ? nil : keys
         for key in before.subtracting(keys) {
             lists[key]?.pools.remove(pool)
             if lists[key]?.pools.isEmpty == true, schedule[key] != nil { schedule[key] = now + Self.retention }
@@ -70,13 +70,13 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         for key in keys.subtracting(before) {
             if lists[key] == nil { schedule[key] = now }
             let wasUnused = lists[key]?.pools.isEmpty ?? true
-            lists[key, default: List(due: now)].pools.insert(pool)
-            if wasUnused, schedule[key] != nil { schedule[key] = lists[key]?.due }
+            lists[key, default: List(nextLookupTime: now)].pools.insert(pool)
+            if wasUnused, schedule[key] != nil { schedule[key] = lists[key]?.nextLookupTime }
         }
     }
 
     /// Returns up to `limit` due lists, most overdue first, and evicts lists that have long been unused.
-    mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Key] {
+    mutating func takeDueKeys(at now: ContinuousClock.Instant, limit: Int) -> [Key] {
         var due: [(key: Key, time: ContinuousClock.Instant)] = []
         for (key, time) in schedule where time <= now { due.append((key, time)) }
         guard !due.isEmpty else { return [] }
@@ -87,7 +87,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         let begun = due.prefix(max(0, limit)).map(\.key)
         for key in begun {
             schedule[key] = nil
-            lists[key]?.began = now
+            lists[key]?.lastLookupTime = now
         }
         return begun
     }
@@ -108,18 +108,18 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         guard var list = lists[key] else { return LookupEffects() }
         let before = list.cached
         let hasChanged = list.cached.receive(result, or: fromPeers, at: now, hold: hold)
-        list.failures += list.cached.problem == nil ? 0 : 1
+        list.failureCount += list.cached.problem == nil ? 0 : 1
         list.consecutiveFailures = list.cached.problem?.isEmptyResult == false ? list.consecutiveFailures + 1 : 0
-        list.due =
+        list.nextLookupTime =
             now
-            + wait(
+            + nextLookupDelay(
                 after: result,
                 failures: list.consecutiveFailures,
                 jitter: jitter,
                 within: customInterval ?? interval
             )
         lists[key] = list
-        schedule[key] = list.pools.isEmpty ? now + Self.retention : list.due
+        schedule[key] = list.pools.isEmpty ? now + Self.retention : list.nextLookupTime
         var outcome = LookupEffects(pools: hasChanged ? list.pools : [])
         if let problem = list.cached.problem {
             let kept = list.cached.values.count
@@ -136,7 +136,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     /// Schedules a list, which seems to be wrong, for the earliest lookup that the interval allows.
     mutating func refreshSoon(_ key: Key, at now: ContinuousClock.Instant) {
         guard let list = lists[key], !list.pools.isEmpty, let due = schedule[key] else { return }
-        let earliest = list.began.map { max(now, $0 + interval.lowerBound) } ?? now
+        let earliest = list.lastLookupTime.map { max(now, $0 + interval.lowerBound) } ?? now
         schedule[key] = min(due, earliest)
     }
 
@@ -146,7 +146,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     }
 
     /// The delay until the next lookup: the TTL, or an exponential backoff after failures.
-    private func wait(
+    private func nextLookupDelay(
         after result: DiscoveryResult<Value>,
         failures: Int,
         jitter: Double,

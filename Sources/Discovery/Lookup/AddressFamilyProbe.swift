@@ -9,14 +9,14 @@ enum AddressFamilyProbe {
     /// The timeout for all addresses of one family.
     private static let timeout = Duration.seconds(1)
     /// The maximum number of addresses of one family that are tried.
-    private static let limit = 8
+    private static let maxAddressesPerFamily = 8
 
     /// The family that accepts connections on the host's port, preferring IPv4.
     static func probe(_ endpoint: Endpoint, _ addresses: [ScopedAddress]) async -> DiscoveryResult<AddressFamily> {
         guard case .host(_, let port) = endpoint else { return .failed(reason: "not a hostname") }
         let found = await BlockingWorkThread.value { () -> AddressFamily? in
-            if accepts(addresses.filter { !$0.isIPv6 }, port: port) { return .ipv4 }
-            return accepts(addresses.filter(\.isIPv6), port: port) ? .ipv6 : nil
+            if anyAcceptsConnections(addresses.filter { !$0.isIPv6 }, port: port) { return .ipv4 }
+            return anyAcceptsConnections(addresses.filter(\.isIPv6), port: port) ? .ipv6 : nil
         }
         return switch found ?? nil {
         // A short lifetime, so that all nodes return to IPv4 as soon as it works, and have the same backends.
@@ -26,8 +26,8 @@ enum AddressFamilyProbe {
         }
     }
 
-    private static func accepts(_ addresses: [ScopedAddress], port: Int) -> Bool {
-        var waits = addresses.prefix(limit).compactMap { connect(to: $0, port: port) }
+    private static func anyAcceptsConnections(_ addresses: [ScopedAddress], port: Int) -> Bool {
+        var waits = addresses.prefix(maxAddressesPerFamily).compactMap { connect(to: $0, port: port) }
             .map { pollfd(fd: $0, events: Int16(POLLOUT), revents: 0) }
         defer { for wait in waits { close(wait.fd) } }
         let end = ContinuousClock.now + timeout

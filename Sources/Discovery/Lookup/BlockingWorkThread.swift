@@ -9,7 +9,7 @@ final class BlockingWorkThread: Sendable {
     /// How long an idle thread waits for more work before it ends.
     private static let idleTimeout = DispatchTimeInterval.seconds(2)
     /// The idle threads, the most recent at the end.
-    private static let idle = Mutex<[BlockingWorkThread]>([])
+    private static let idleThreads = Mutex<[BlockingWorkThread]>([])
 
     private let wakeup = DispatchSemaphore(value: 0)
     private let pendingWork = Mutex<(@Sendable () -> Void)?>(nil)
@@ -20,7 +20,7 @@ final class BlockingWorkThread: Sendable {
     ///
     /// - Returns: False if no thread is available, in which case the work does not run.
     static func start(_ work: @escaping @Sendable () -> Void) -> Bool {
-        let known = idle.withLock { $0.popLast() }
+        let known = idleThreads.withLock { $0.popLast() }
         let thread = known ?? BlockingWorkThread()
         thread.pendingWork.withLock { $0 = work }
         thread.wakeup.signal()
@@ -28,18 +28,18 @@ final class BlockingWorkThread: Sendable {
     }
 
     private func run() {
-        while let work = next() {
+        while let work = waitForWork() {
             work()
-            Self.idle.withLock { $0.append(self) }
+            Self.idleThreads.withLock { $0.append(self) }
         }
     }
 
     /// Waits for the next work; nil when none has come for a while.
-    private func next() -> (@Sendable () -> Void)? {
+    private func waitForWork() -> (@Sendable () -> Void)? {
         if wakeup.wait(timeout: .now() + Self.idleTimeout) == .timedOut {
-            let isForgotten = Self.idle.withLock { idle in
-                let index = idle.firstIndex { $0 === self }
-                if let index { idle.remove(at: index) }
+            let isForgotten = Self.idleThreads.withLock { idleThreads in
+                let index = idleThreads.firstIndex { $0 === self }
+                if let index { idleThreads.remove(at: index) }
                 return index != nil
             }
             if isForgotten { return nil }

@@ -18,10 +18,10 @@ final class DNSClient: Sendable {
     /// The maximum number of queries in flight; others wait.
     ///
     /// dnsmasq rejects more than 150.
-    private static let limit = 100
+    private static let maxConcurrentQueries = 100
 
     private struct Inbox {
-        var questions: [DNSQuery] = []
+        var queries: [DNSQuery] = []
         var isStopped = false
     }
 
@@ -50,7 +50,7 @@ final class DNSClient: Sendable {
             let question = DNSQuery(name: name, type: type, settings: settings, forcesTCP: forcesTCP) {
                 continuation.resume(returning: $0)
             }
-            updateAndWake { $0.questions.append(question) }
+            updateAndWake { $0.queries.append(question) }
         }
     }
 
@@ -77,13 +77,13 @@ final class DNSClient: Sendable {
         var waiting: [DNSQuery] = []
         while true {
             let (new, isStopped) = inbox.withLock { inbox in
-                defer { inbox.questions = [] }
-                return (inbox.questions, inbox.isStopped)
+                defer { inbox.queries = [] }
+                return (inbox.queries, inbox.isStopped)
             }
             if isStopped { break }
             waiting += new
             var sent = 0
-            while sent < waiting.count, channels.reduce(0, { $0 + $1.count }) < Self.limit {
+            while sent < waiting.count, channels.reduce(0, { $0 + $1.pendingQueryCount }) < Self.maxConcurrentQueries {
                 Self.send(waiting[sent], by: &channels)
                 sent += 1
             }
@@ -101,7 +101,7 @@ final class DNSClient: Sendable {
         }) {
             return channel.query(question)
         }
-        channels.removeAll { $0.count == 0 && $0.settings != question.settings }
+        channels.removeAll { $0.pendingQueryCount == 0 && $0.settings != question.settings }
         guard let channel = NameServerChannel(question.settings, forcesTCP: forcesTCP) else {
             return question.completion(.failure)
         }
@@ -120,6 +120,6 @@ final class DNSClient: Sendable {
         _ = poll(&waits, nfds_t(waits.count), channels.compactMap(\.nextTimeout).min() ?? -1)
         var rung: UInt64 = 0
         if waits[0].revents != 0 { _ = read(wakeupDescriptor, &rung, MemoryLayout<UInt64>.size) }
-        for (channel, range) in zip(channels, ranges) { channel.advance(waits[range]) }
+        for (channel, range) in zip(channels, ranges) { channel.processEvents(waits[range]) }
     }
 }

@@ -7,11 +7,11 @@ import Glibc
 struct DNSRecords: Sendable, Equatable {
     var addresses: [ScopedAddress] = []
     /// The SRV records of the name, in the answer's order.
-    var services: [ServiceRecord] = []
+    var srvRecords: [ServiceRecord] = []
     /// The first CNAME target.
-    var alias: String?
+    var cnameTarget: String?
     /// The number of records in the answer, including irrelevant ones.
-    var count = 0
+    var recordCount = 0
     /// Whether the answer did not fit into a datagram, so that records are missing.
     var isTruncated = false
     /// The shortest time to live among the records; for an answer without records, how long that is valid.
@@ -27,36 +27,36 @@ struct DNSRecords: Sendable, Equatable {
         }
         var lifetimes: [UInt32] = []
         var isWhole = true
-        let isRead = Self.read(&parser, ns_s_an, count: parser._counts.1) { record in
+        let isRead = Self.read(&parser, ns_s_an, recordCount: parser._counts.1) { record in
             lifetimes.append(record.ttl)
             if let address = Self.address(record) { addresses.append(address) }
-            if record.type == DNSRecordType.alias.rawValue, alias == nil {
-                alias = Self.target(record, at: 0, in: message)
+            if record.type == DNSRecordType.alias.rawValue, cnameTarget == nil {
+                cnameTarget = Self.target(record, at: 0, in: message)
             }
             guard record.type == DNSRecordType.service.rawValue else { return }
             if let target = Self.target(record, at: 6, in: message) {
-                if let service = Self.service(record, target: target) { services.append(service) }
+                if let service = Self.service(record, target: target) { srvRecords.append(service) }
             } else {
                 isWhole = false
             }
         }
         guard isRead, isWhole else { return nil }
-        count = Int(parser._counts.1)
+        recordCount = Int(parser._counts.1)
         isTruncated = Self.isTruncated(message)
-        if count == 0 {
+        if recordCount == 0 {
             // RFC 2308, 5: how long an answer without records is valid follows from the zone's SOA record.
-            _ = Self.read(&parser, ns_s_ns, count: parser._counts.2) { record in
+            _ = Self.read(&parser, ns_s_ns, recordCount: parser._counts.2) { record in
                 if let lifetime = Self.negativeTTL(record) { lifetimes.append(lifetime) }
             }
-        } else if !services.isEmpty {
+        } else if !srvRecords.isEmpty {
             var known: [String: [ScopedAddress]] = [:]
             // The additional section is optional: targets whose addresses are missing there are looked up separately.
-            _ = Self.read(&parser, ns_s_ar, count: parser._counts.3) { record in
+            _ = Self.read(&parser, ns_s_ar, recordCount: parser._counts.3) { record in
                 guard let address = Self.address(record) else { return }
                 lifetimes.append(record.ttl)
-                known[Self.owner(record).lowercased(), default: []].append(address)
+                known[Self.ownerName(record).lowercased(), default: []].append(address)
             }
-            for index in services.indices { services[index].addresses = known[services[index].target] ?? [] }
+            for index in srvRecords.indices { srvRecords[index].addresses = known[srvRecords[index].target] ?? [] }
         }
         lifetime = lifetimes.map(Self.duration).min() ?? .zero
     }
@@ -68,11 +68,11 @@ struct DNSRecords: Sendable, Equatable {
     private static func read(
         _ parser: inout ns_msg,
         _ section: ns_sect,
-        count: UInt16,
+        recordCount: UInt16,
         _ take: (ns_rr) -> Void
     ) -> Bool {
         var record = ns_rr()
-        for index in 0..<CInt(count) {
+        for index in 0..<CInt(recordCount) {
             guard ns_parserr(&parser, section, index, &record) == 0 else { return false }
             if record.rr_class == UInt16(ns_c_in.rawValue) { take(record) }
         }
@@ -88,7 +88,7 @@ struct DNSRecords: Sendable, Equatable {
         UnsafeBufferPointer(start: record.rdata, count: Int(record.rdlength))
     }
 
-    private static func owner(_ record: ns_rr) -> String {
+    private static func ownerName(_ record: ns_rr) -> String {
         withUnsafeBytes(of: record.name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
     }
 

@@ -9,7 +9,7 @@ final class DualStackAddressCache: Sendable {
     /// How long addresses are kept without a new answer.
     private static let retention = Duration.seconds(600)
     /// The maximum number of names with addresses of both families that are remembered.
-    private static let limit = 4_096
+    private static let maxEntries = 4_096
 
     private struct Entry {
         var addresses: [ScopedAddress]
@@ -21,13 +21,15 @@ final class DualStackAddressCache: Sendable {
     /// Combines the answers for IPv4 and IPv6, in either order.
     func join(_ one: DNSReply, _ other: DNSReply, for name: String) -> DNSReply {
         // If one family is empty and the other failed, report the failure: that family may have addresses.
-        guard let first = Self.found(one) ?? Self.found(other) else { return one.isAnswer ? other : one }
+        guard let first = Self.recordsWithAddresses(one) ?? Self.recordsWithAddresses(other) else {
+            return one.isAnswer ? other : one
+        }
         guard one.isAnswer, other.isAnswer else {
             var joined = first
             joined.addresses += cachedAddresses(for: name).filter { $0.isIPv6 != first.addresses[0].isIPv6 }
             return .records(joined)
         }
-        guard Self.found(one) != nil, let second = Self.found(other) else {
+        guard Self.recordsWithAddresses(one) != nil, let second = Self.recordsWithAddresses(other) else {
             entries.withLock { $0[name] = nil }
             return .records(first)
         }
@@ -38,7 +40,7 @@ final class DualStackAddressCache: Sendable {
         return .records(joined)
     }
 
-    private static func found(_ reply: DNSReply) -> DNSRecords? {
+    private static func recordsWithAddresses(_ reply: DNSReply) -> DNSRecords? {
         reply.records.flatMap { $0.addresses.isEmpty ? nil : $0 }
     }
 
@@ -49,10 +51,10 @@ final class DualStackAddressCache: Sendable {
 
     private func store(_ addresses: [ScopedAddress], for name: String) {
         entries.withLock { entries in
-            if entries.count >= Self.limit {
+            if entries.count >= Self.maxEntries {
                 entries = entries.filter { $0.value.time.duration(to: .now) < Self.retention }
             }
-            if entries.count < Self.limit || entries[name] != nil {
+            if entries.count < Self.maxEntries || entries[name] != nil {
                 entries[name] = Entry(addresses: addresses, time: .now)
             }
         }

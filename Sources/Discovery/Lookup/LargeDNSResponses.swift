@@ -3,7 +3,7 @@ import Synchronization
 /// Remembers queries with large responses, so that they use TCP directly the next time.
 final class LargeDNSResponses: Sendable {
     /// The maximum number of queries that are remembered.
-    private static let limit = 4_096
+    private static let maxEntries = 4_096
 
     private struct Question: Hashable {
         var name: String
@@ -22,7 +22,7 @@ final class LargeDNSResponses: Sendable {
         questions.withLock { questions in
             if !isLong {
                 questions.remove(question)
-            } else if questions.count < Self.limit {
+            } else if questions.count < Self.maxEntries {
                 questions.insert(question)
             }
         }

@@ -14,7 +14,7 @@ final class NameServerChannel {
     private static let maxUDPPayload: CInt = 1_232
 
     /// The number of pending queries.
-    var count: Int { pending.value }
+    var pendingQueryCount: Int { pending.value }
 
     /// Creates a channel; nil when memory or file descriptors have run out.
     init?(_ settings: NameServerSettings, forcesTCP: Bool) {
@@ -28,7 +28,7 @@ final class NameServerChannel {
         options.known.ednspsz = Self.maxUDPPayload
         options.known.timeout = CInt(clamping: Int64(settings.timeout / .milliseconds(1)))
         options.known.tries = forcesTCP ? 1 : CInt(settings.attempts)
-        let rotation = settings.rotates ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE
+        let rotation = settings.rotatesServers ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE
         let mask =
             ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | rotation | cares_query_cache
         var made: OpaquePointer?
@@ -94,7 +94,7 @@ final class NameServerChannel {
     }
 
     /// Reads and writes where that is possible, and handles timeouts.
-    func advance(_ pollDescriptors: some Sequence<pollfd>) {
+    func processEvents(_ pollDescriptors: some Sequence<pollfd>) {
         for wait in pollDescriptors where wait.revents != 0 {
             let isWritable = wait.revents & Int16(POLLOUT) != 0
             // Errors of a socket are noticed by reading from it.

@@ -7,13 +7,13 @@ struct NameServerSettings: Sendable, Equatable {
     /// The search domains for short names.
     var domains: [String] = []
     /// Names with at least this many dots are first tried as absolute (`ndots`).
-    var dots = 1
+    var ndots = 1
     /// The timeout before the next server is tried.
     var timeout = Duration.seconds(1)
     /// The number of attempts per server.
     var attempts = 2
     /// Whether queries rotate among the servers.
-    var rotates = false
+    var rotatesServers = false
     /// Whether all queries use TCP.
     var usesTCP = false
 
@@ -37,12 +37,12 @@ struct NameServerSettings: Sendable, Equatable {
                 if let address = ScopedAddress(String(words[1])) { servers.append(Self.server(address)) }
             case "domain": self.domains = Self.domains(words.dropFirst().prefix(1))
             case "search": self.domains = Self.domains(words.dropFirst())
-            case "options": for word in words.dropFirst() { set(word) }
+            case "options": for word in words.dropFirst() { applyOption(word) }
             default: break
             }
         }
         if let domains { self.domains = Self.domains(domains.split(separator: " ")) }
-        for word in options?.split(separator: " ") ?? [] { set(word) }
+        for word in options?.split(separator: " ") ?? [] { applyOption(word) }
         if servers.isEmpty { servers = ["127.0.0.1:53"] }
     }
 
@@ -52,7 +52,7 @@ struct NameServerSettings: Sendable, Equatable {
     func candidates(for name: String) -> [String] {
         if name.hasSuffix(".") { return [String(name.dropLast())] }
         let searched = domains.map { "\(name).\($0)" }
-        return name.count { $0 == "." } >= dots ? [name] + searched : searched + [name]
+        return name.count { $0 == "." } >= ndots ? [name] + searched : searched + [name]
     }
 
     private static func server(_ address: ScopedAddress) -> String {
@@ -64,14 +64,14 @@ struct NameServerSettings: Sendable, Equatable {
     }
 
     /// Applies an option within the limits of the system's resolver; ignores unsupported ones.
-    private mutating func set(_ option: Substring) {
+    private mutating func applyOption(_ option: Substring) {
         let parts = option.split(separator: ":", maxSplits: 1)
         let number = parts.count == 2 ? Int(parts[1]) : nil
         switch (parts.first ?? "", number) {
-        case ("ndots", let number?): dots = min(max(number, 0), 15)
+        case ("ndots", let number?): ndots = min(max(number, 0), 15)
         case ("timeout", let number?): timeout = .seconds(min(max(number, 1), 30))
         case ("attempts", let number?): attempts = min(max(number, 1), 5)
-        case ("rotate", _): rotates = true
+        case ("rotate", _): rotatesServers = true
         case ("use-vc", _): usesTCP = true
         default: break
         }

@@ -17,25 +17,25 @@ package final class Resolver: NameLookup {
     /// Consul omits further records over UDP without setting the TC bit.
     private static let tcpRetryThreshold = 3
 
-    private let servers = DNSClient()
+    private let dnsClient = DNSClient()
     private let system: SystemLookup
-    private let hosts: WatchedFile<HostsFile>
-    private let file: WatchedFile<NameServerSettings>
+    private let hostsFile: WatchedFile<HostsFile>
+    private let resolvConf: WatchedFile<NameServerSettings>
     private let settings: Mutex<Configuration.ResolverSettings>
-    private let families = DualStackAddressCache()
+    private let dualStackCache = DualStackAddressCache()
     private let largeResponses = LargeDNSResponses()
     private let truncatedResponses = TruncatedDNSResponses()
 
     /// Creates a resolver with these settings, and those of the system's files for all that they leave out.
     package convenience init(_ settings: Configuration.ResolverSettings) {
-        self.init(settings, hosts: "/etc/hosts", file: "/etc/resolv.conf", system: SystemLookup())
+        self.init(settings, hostsFile: "/etc/hosts", resolvConf: "/etc/resolv.conf", system: SystemLookup())
     }
 
     /// Creates a resolver that reads other files.
-    init(_ settings: Configuration.ResolverSettings, hosts: String, file: String, system: SystemLookup) {
+    init(_ settings: Configuration.ResolverSettings, hostsFile: String, resolvConf: String, system: SystemLookup) {
         self.settings = Mutex(settings)
-        self.hosts = WatchedFile(hosts, parse: HostsFile.init)
-        self.file = WatchedFile(file) { text in
+        self.hostsFile = WatchedFile(hostsFile, parse: HostsFile.init)
+        self.resolvConf = WatchedFile(resolvConf) { text in
             NameServerSettings(
                 text,
                 host: Self.hostName,
@@ -47,7 +47,7 @@ package final class Resolver: NameLookup {
     }
 
     deinit {
-        servers.stop()
+        dnsClient.stop()
     }
 
     /// Applies new settings from the next query on.
@@ -59,7 +59,7 @@ package final class Resolver: NameLookup {
     package func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
         if let address = ScopedAddress(name) { return .found([address], lifetime: Self.defaultTTL) }
         // Use a zero TTL, because the file may change at any time and is cheap to reread.
-        if let known = hosts.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
+        if let known = hostsFile.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
         let result = await search(name, for: "address", using: queryAddresses) { $0.addresses.sortedUnique }
         if case .found = result { return result }
         let known = await system.addresses(of: name, waitingFor: Self.systemTimeout)
@@ -71,7 +71,7 @@ package final class Resolver: NameLookup {
         await search(name, for: "SRV record with a host and a port") { name, settings in
             await self.query(name, .service, of: settings)
         } taking: {
-            $0.services
+            $0.srvRecords
         }
     }
 
@@ -80,7 +80,7 @@ package final class Resolver: NameLookup {
         let result = await search("\(name).", for: "CNAME record") { name, settings in
             await self.query(name, .alias, of: settings)
         } taking: {
-            [$0.alias].compactMap(\.self)
+            [$0.cnameTarget].compactMap(\.self)
         }
         guard case .found(let names, _) = result else { return nil }
         // The name is untrusted and is written to logs.
@@ -97,12 +97,12 @@ extension Resolver {
         return CStringDecoder.string(name)
     }
 
-    private var current: NameServerSettings {
+    private var effectiveSettings: NameServerSettings {
         let own = settings.withLock { $0 }
-        var current = file.value
-        if !own.servers.isEmpty { current.servers = own.servers.map(\.text) }
-        if let timeout = own.timeout { current.timeout = timeout }
-        return current
+        var effectiveSettings = resolvConf.value
+        if !own.servers.isEmpty { effectiveSettings.servers = own.servers.map(\.text) }
+        if let timeout = own.timeout { effectiveSettings.timeout = timeout }
+        return effectiveSettings
     }
 
     /// Tries each search domain candidate until one has records.
@@ -112,7 +112,7 @@ extension Resolver {
         using ask: (String, NameServerSettings) async -> DNSReply,
         taking values: (DNSRecords) -> [Value]
     ) async -> DiscoveryResult<Value> {
-        let settings = current
+        let settings = effectiveSettings
         let servers = settings.servers.joined(separator: ", ")
         var lifetimes: [Duration] = []
         var failure: String?
@@ -137,29 +137,29 @@ extension Resolver {
     private func queryAddresses(_ name: String, of settings: NameServerSettings) async -> DNSReply {
         async let ipv4 = query(name, .ipv4, of: settings)
         async let ipv6 = query(name, .ipv6, of: settings)
-        return families.join(await ipv4, await ipv6, for: name)
+        return dualStackCache.join(await ipv4, await ipv6, for: name)
     }
 
     private func query(_ name: String, _ type: DNSRecordType, of settings: NameServerSettings) async -> DNSReply {
-        guard !settings.usesTCP else { return await servers.query(name, type, of: settings) }
+        guard !settings.usesTCP else { return await dnsClient.query(name, type, of: settings) }
         let wasLong = largeResponses.contains(name, type)
         if wasLong {
-            let whole = await servers.query(name, type, of: settings, forcesTCP: true)
-            largeResponses.record(name, type, isLong: Self.isLong(whole))
+            let whole = await dnsClient.query(name, type, of: settings, forcesTCP: true)
+            largeResponses.record(name, type, isLong: Self.isLargeResponse(whole))
             if whole.isAnswer { return whole }
         }
-        let reply = await servers.query(name, type, of: settings)
-        if Self.isLong(reply), !wasLong {
-            let whole = await servers.query(name, type, of: settings, forcesTCP: true)
-            largeResponses.record(name, type, isLong: Self.isLong(whole))
+        let reply = await dnsClient.query(name, type, of: settings)
+        if Self.isLargeResponse(reply), !wasLong {
+            let whole = await dnsClient.query(name, type, of: settings, forcesTCP: true)
+            largeResponses.record(name, type, isLong: Self.isLargeResponse(whole))
             if whole.isAnswer { return truncatedResponses.merge(whole, of: name, type) }
         }
         // Some networks block TCP to name servers; then the answer over UDP is used.
         return truncatedResponses.merge(reply, of: name, type)
     }
 
-    private static func isLong(_ reply: DNSReply) -> Bool {
-        reply == .truncated || reply.records.map { $0.isTruncated || $0.count >= tcpRetryThreshold } ?? false
+    private static func isLargeResponse(_ reply: DNSReply) -> Bool {
+        reply == .truncated || reply.records.map { $0.isTruncated || $0.recordCount >= tcpRetryThreshold } ?? false
     }
 }
 

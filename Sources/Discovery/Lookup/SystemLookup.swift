@@ -18,9 +18,9 @@ final class SystemLookup: Sendable {
         /// The waiting callers, by the names that are being looked up or queued.
         var waiters: [String: [Int: CheckedContinuation<[ScopedAddress], Never>]] = [:]
         var queue: [String] = []
-        var threads = 0
-        var lastWaiter = 0
-        var found: [String: (addresses: [ScopedAddress], time: ContinuousClock.Instant)] = [:]
+        var threadCount = 0
+        var lastWaiterID = 0
+        var cachedResults: [String: (addresses: [ScopedAddress], time: ContinuousClock.Instant)] = [:]
     }
 
     private let search: Search
@@ -34,31 +34,33 @@ final class SystemLookup: Sendable {
     /// Returns the addresses of a name; none when it has none, or none were found in time.
     func addresses(of name: String, waitingFor limit: Duration) async -> [ScopedAddress] {
         await withCheckedContinuation { continuation in
-            let waiter = add(continuation, for: name)
+            let waiter = addWaiter(continuation, for: name)
             Task {
                 try? await Task.sleep(for: limit)
-                giveUp(waiter, for: name)
+                timeOutWaiter(waiter, for: name)
             }
         }
     }
 
-    private func add(_ continuation: CheckedContinuation<[ScopedAddress], Never>, for name: String) -> Int {
+    private func addWaiter(_ continuation: CheckedContinuation<[ScopedAddress], Never>, for name: String) -> Int {
         let (waiter, needsThread) = state.withLock { state in
-            state.lastWaiter += 1
+            state.lastWaiterID += 1
             if state.waiters[name] == nil { state.queue.append(name) }
-            state.waiters[name, default: [:]][state.lastWaiter] = continuation
-            let needsThread = !state.queue.isEmpty && state.threads < Self.threadLimit
-            if needsThread { state.threads += 1 }
-            return (state.lastWaiter, needsThread)
+            state.waiters[name, default: [:]][state.lastWaiterID] = continuation
+            let needsThread = !state.queue.isEmpty && state.threadCount < Self.threadLimit
+            if needsThread { state.threadCount += 1 }
+            return (state.lastWaiterID, needsThread)
         }
         // If no thread can be created, existing ones take the name later, or the caller's timeout ends.
-        if needsThread, !BlockingWorkThread.start({ self.work() }) { state.withLock { $0.threads -= 1 } }
+        if needsThread, !BlockingWorkThread.start({ self.resolveQueuedNames() }) {
+            state.withLock { $0.threadCount -= 1 }
+        }
         return waiter
     }
 
-    private func giveUp(_ waiter: Int, for name: String) {
+    private func timeOutWaiter(_ waiter: Int, for name: String) {
         let (continuation, found) = state.withLock { state in
-            (state.waiters[name]?.removeValue(forKey: waiter), state.found[name])
+            (state.waiters[name]?.removeValue(forKey: waiter), state.cachedResults[name])
         }
         let isFresh = found.map { $0.time.duration(to: .now) < Self.retention } ?? false
         continuation?.resume(returning: isFresh ? found?.addresses ?? [] : [])
@@ -66,12 +68,12 @@ final class SystemLookup: Sendable {
 
     // MARK: On the threads
 
-    private func work() {
-        while let name = next() {
+    private func resolveQueuedNames() {
+        while let name = dequeueName() {
             let addresses = search(name)
             let waiters = state.withLock { state in
-                state.found = state.found.filter { $0.value.time.duration(to: .now) < Self.retention }
-                state.found[name] = addresses.isEmpty ? nil : (addresses, .now)
+                state.cachedResults = state.cachedResults.filter { $0.value.time.duration(to: .now) < Self.retention }
+                state.cachedResults[name] = addresses.isEmpty ? nil : (addresses, .now)
                 return state.waiters.removeValue(forKey: name) ?? [:]
             }
             for waiter in waiters.values { waiter.resume(returning: addresses) }
@@ -79,14 +81,14 @@ final class SystemLookup: Sendable {
     }
 
     /// The next name that a caller waits for; nil ends the thread.
-    private func next() -> String? {
+    private func dequeueName() -> String? {
         state.withLock { state in
             while !state.queue.isEmpty {
                 let name = state.queue.removeFirst()
                 if state.waiters[name]?.isEmpty == false { return name }
                 state.waiters[name] = nil
             }
-            state.threads -= 1
+            state.threadCount -= 1
             return nil
         }
     }

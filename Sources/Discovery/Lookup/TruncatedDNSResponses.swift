@@ -8,7 +8,7 @@ final class TruncatedDNSResponses: Sendable {
     /// How long a record is kept after it was last seen.
     private static let retention = Duration.seconds(60)
     /// The maximum number of names whose records are remembered.
-    private static let limit = 1_024
+    private static let maxEntries = 1_024
 
     private struct Question: Hashable {
         var name: String
@@ -44,18 +44,18 @@ final class TruncatedDNSResponses: Sendable {
         entries.withLock { entries in
             var merged = entries[question] ?? MergedRecords()
             for address in records.addresses { merged.addresses[address] = now }
-            for record in records.services {
+            for record in records.srvRecords {
                 merged.services[Service(target: record.target, port: record.port)] = (record, now)
             }
             merged.addresses = merged.addresses.filter { $0.value > since }
             merged.services = merged.services.filter { $0.value.time > since }
             records.addresses = Array(merged.addresses.keys)
-            records.services = merged.services.values.map(\.record).sorted {
+            records.srvRecords = merged.services.values.map(\.record).sorted {
                 ($0.target, $0.port) < ($1.target, $1.port)
             }
-            if entries.count < Self.limit || entries[question] != nil { entries[question] = merged }
+            if entries.count < Self.maxEntries || entries[question] != nil { entries[question] = merged }
         }
-        return records.addresses.isEmpty && records.services.isEmpty && records.alias == nil
+        return records.addresses.isEmpty && records.srvRecords.isEmpty && records.cnameTarget == nil
             ? .failure : .records(records)
     }
 }

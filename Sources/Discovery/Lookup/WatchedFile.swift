@@ -6,7 +6,7 @@ import Synchronization
 final class WatchedFile<Value: Sendable>: Sendable {
     private let path: String
     private let parse: @Sendable (String) -> Value
-    private let last = Mutex<(stamp: FileStamp?, value: Value)?>(nil)
+    private let cached = Mutex<(stamp: FileStamp?, value: Value)?>(nil)
 
     /// Watches a file; one that cannot be read counts as empty.
     init(_ path: String, parse: @escaping @Sendable (String) -> Value) {
@@ -15,16 +15,16 @@ final class WatchedFile<Value: Sendable>: Sendable {
     }
 
     var value: Value {
-        last.withLock { last in
+        cached.withLock { cached in
             let stamp = FileStamp(path: path)
-            if let last, last.stamp == stamp { return last.value }
-            let value = parse(Self.text(path))
-            last = (stamp, value)
+            if let cached, cached.stamp == stamp { return cached.value }
+            let value = parse(Self.readText(path))
+            cached = (stamp, value)
             return value
         }
     }
 
-    private static func text(_ path: String) -> String {
+    private static func readText(_ path: String) -> String {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else { return "" }
         defer { close(descriptor) }

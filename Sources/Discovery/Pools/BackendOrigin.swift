@@ -5,8 +5,8 @@ extension Discovery {
     /// The given backends (names or addresses) that are no longer in the pool's lists.
     ///
     /// Empty while any list is uncertain.
-    package func unlisted(_ backends: Set<String>, of pool: String) -> Set<String> {
-        state.withLock { $0.unlisted(backends, of: pool) }
+    package func unlistedBackends(_ backends: Set<String>, of pool: String) -> Set<String> {
+        state.withLock { $0.unlistedBackends(backends, of: pool) }
     }
 
     /// Where a backend of a pool comes from, given by name or address.
@@ -25,7 +25,7 @@ package enum BackendOrigin: Sendable, Equatable {
 }
 
 extension Discovery.StateMachine {
-    func unlisted(_ backends: Set<String>, of name: String) -> Set<String> {
+    func unlistedBackends(_ backends: Set<String>, of name: String) -> Set<String> {
         guard let pool = configuredPool(name), lists.lookupsSucceeded(for: name) else { return [] }
         let present = (backendsWithoutOverrides(of: name) ?? []) + pool.backends
         return backends.subtracting(present.flatMap(\.identifiers))
@@ -42,13 +42,13 @@ extension Discovery.StateMachine {
 extension DiscoveredLists {
     func areNeeded(by pool: String) -> Bool {
         !(hosts.keys(of: pool).isEmpty && services.keys(of: pool).isEmpty && files.keys(of: pool).isEmpty
-            && remote.keys(of: pool).isEmpty)
+            && urlLists.keys(of: pool).isEmpty)
     }
 
     /// Whether the pool uses lists and the last lookup of each succeeded.
     func lookupsSucceeded(for pool: String) -> Bool {
         areNeeded(by: pool) && hosts.lookupsSucceeded(for: pool) && services.lookupsSucceeded(for: pool)
-            && files.lookupsSucceeded(for: pool) && remote.lookupsSucceeded(for: pool)
+            && files.lookupsSucceeded(for: pool) && urlLists.lookupsSucceeded(for: pool)
     }
 }
 

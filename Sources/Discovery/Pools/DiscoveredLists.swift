@@ -8,11 +8,11 @@ struct DiscoveredLists: Sendable {
     /// SRV records by their name.
     var services: WatchedLists<String, ServiceRecord>
     var files: WatchedLists<String, BackendListEntry>
-    var remote: WatchedLists<RemoteListKey, BackendListEntry>
+    var urlLists: WatchedLists<RemoteListKey, BackendListEntry>
     /// Externally supplied backend lists by name.
-    var supplied: [String: [BackendListEntry]] = [:]
+    var suppliedLists: [String: [BackendListEntry]] = [:]
     /// The reachable family of dual-stack hosts that have several addresses in one family.
-    var families: WatchedLists<Endpoint, AddressFamily>
+    var addressFamilies: WatchedLists<Endpoint, AddressFamily>
 
     init(_ settings: Configuration.ResolverSettings) {
         let hold = (empty: settings.hold.empty, failed: settings.hold.failed)
@@ -21,8 +21,8 @@ struct DiscoveredLists: Sendable {
         // A list from a file stays in use until the file itself can be read again: only its author can remove backends.
         files = .init(interval: BackendFile.interval, hold: .init(empty: hold.empty, failed: nil))
         // The same applies to URL lists, each of which has its own interval.
-        remote = .init(interval: .zero ... .zero, hold: .init(empty: hold.empty, failed: nil))
-        families = .init(interval: AddressFamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
+        urlLists = .init(interval: .zero ... .zero, hold: .init(empty: hold.empty, failed: nil))
+        addressFamilies = .init(interval: AddressFamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
     }
 
     /// Applies new settings; known lists are kept.
@@ -31,22 +31,24 @@ struct DiscoveredLists: Sendable {
         (hosts.interval, hosts.hold) = (new.hosts.interval, new.hosts.hold)
         (services.interval, services.hold) = (new.services.interval, new.services.hold)
         files.hold = new.files.hold
-        remote.hold = new.remote.hold
+        urlLists.hold = new.urlLists.hold
     }
 
     /// Whether there is no list that could change by itself.
-    var areEmpty: Bool { hosts.isEmpty && services.isEmpty && files.isEmpty && remote.isEmpty && families.isEmpty }
+    var areEmpty: Bool {
+        hosts.isEmpty && services.isEmpty && files.isEmpty && urlLists.isEmpty && addressFamilies.isEmpty
+    }
 
     /// The names of lists that a pool needs and that were never read.
-    func unread(of pool: String) -> [String] {
-        hosts.unread(of: pool) + services.unread(of: pool) + files.unread(of: pool)
-            + remote.unread(of: pool).map(\.name)
+    func unloadedListNames(of pool: String) -> [String] {
+        hosts.unloadedKeys(of: pool) + services.unloadedKeys(of: pool) + files.unloadedKeys(of: pool)
+            + urlLists.unloadedKeys(of: pool).map(\.name)
     }
 
     /// Whether a lookup has ended for each list that pools need.
     var allHaveResults: Bool {
-        hosts.allHaveResults && services.allHaveResults && files.allHaveResults && remote.allHaveResults
-            && families.allHaveResults
+        hosts.allHaveResults && services.allHaveResults && files.allHaveResults && urlLists.allHaveResults
+            && addressFamilies.allHaveResults
     }
 }
 

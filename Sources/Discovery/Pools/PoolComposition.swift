@@ -9,22 +9,22 @@ struct PoolComposition: Sendable {
     /// In the order of the configuration, then of its lists, then of operators' additions.
     private(set) var backends: [Pool.Backend] = []
     /// Hosts whose addresses are needed.
-    private(set) var hosts: Set<String> = []
+    private(set) var requiredHosts: Set<String> = []
     /// The endpoints whose address family must be probed.
-    private(set) var families: Set<Endpoint> = []
+    private(set) var endpointsToProbe: Set<Endpoint> = []
     /// Whether backends are missing because their hosts have not been looked up yet.
     private(set) var isPartial = false
     /// Backends that are left out, with the reasons.
-    private(set) var omitted: [String] = []
+    private(set) var omittedBackends: [String] = []
     /// The backends made from hosts with several addresses, to be reused the next time.
     private(set) var expansions: [Endpoint: HostExpansion] = [:]
 
     /// Whether the pool cannot have backends on Unix sockets; such ones can only come from lists and operators.
     private let rejectsUnixSockets: Bool
-    private var removed: Set<Endpoint> = []
-    private var addresses: Set<Endpoint> = []
-    private var names: Set<String> = []
-    private let before: [Endpoint: HostExpansion]
+    private var removedAddresses: Set<Endpoint> = []
+    private var usedAddresses: Set<Endpoint> = []
+    private var usedNames: Set<String> = []
+    private let previousExpansions: [Endpoint: HostExpansion]
 
     /// Composes a pool's backends.
     ///
@@ -33,22 +33,22 @@ struct PoolComposition: Sendable {
     ///   - additions: Operators' additions and removals of its backends.
     ///   - lists: All known lists.
     ///   - rejectsUnixSockets: Whether the pool cannot have backends on Unix sockets.
-    ///   - before: The ``expansions`` of the previous composition.
+    ///   - previousExpansions: The ``expansions`` of the previous composition.
     ///   - count: The previous number of backends, for which memory is reserved.
     init(
         _ pool: Pool,
         additions: [BackendAddition],
         lists: DiscoveredLists,
         rejectsUnixSockets: Bool,
-        before: [Endpoint: HostExpansion] = [:],
+        previousExpansions: [Endpoint: HostExpansion] = [:],
         count: Int = 0
     ) {
         self.rejectsUnixSockets = rejectsUnixSockets
-        self.before = before
+        self.previousExpansions = previousExpansions
         backends.reserveCapacity(count)
-        names.reserveCapacity(count)
-        addresses.reserveCapacity(count)
-        removed = Set(additions.filter { $0.change == .removed }.map(\.address))
+        usedNames.reserveCapacity(count)
+        usedAddresses.reserveCapacity(count)
+        removedAddresses = Set(additions.filter { $0.change == .removed }.map(\.address))
         for backend in pool.backends {
             var entry = PoolEntry(backend)
             entry.isConfigured = true
@@ -76,9 +76,9 @@ struct PoolComposition: Sendable {
         case .file(let path):
             return (lists.files[path]?.cached.values ?? []).map { PoolEntry($0.backend(source.template)) }
         case .supplied(let name):
-            return (lists.supplied[name] ?? []).map { PoolEntry($0.backend(source.template)) }
+            return (lists.suppliedLists[name] ?? []).map { PoolEntry($0.backend(source.template)) }
         case .url(let list):
-            let values = lists.remote[RemoteListKey(pool: pool, name: list.name)]?.cached.values ?? []
+            let values = lists.urlLists[RemoteListKey(pool: pool, name: list.name)]?.cached.values ?? []
             return values.map { value in
                 var entry = PoolEntry(value.backend(source.template))
                 entry.isRemote = true
@@ -88,14 +88,14 @@ struct PoolComposition: Sendable {
     }
 
     private mutating func add(_ entry: PoolEntry, _ lists: DiscoveredLists) {
-        guard !removed.contains(entry.address) else { return }
+        guard !removedAddresses.contains(entry.address) else { return }
         switch entry.backend.address {
         case .unix where rejectsUnixSockets:
-            omitted.append("\(entry.backend.name): the pool cannot use Unix sockets")
+            omittedBackends.append("\(entry.backend.name): the pool cannot use Unix sockets")
         case .unix where entry.isRemote:
-            omitted.append("\(entry.backend.name): a list at a URL cannot name this host's Unix sockets")
+            omittedBackends.append("\(entry.backend.name): a list at a URL cannot name this host's Unix sockets")
         case .ip, .unix:
-            guard addresses.insert(entry.address).inserted else { return }
+            guard usedAddresses.insert(entry.address).inserted else { return }
             var backend = entry.backend
             backend.entry = entry.service
             append(backend)
@@ -107,7 +107,7 @@ struct PoolComposition: Sendable {
     private mutating func addHost(_ host: String, port: Int, of entry: PoolEntry, _ lists: DiscoveredLists) {
         var found = entry.knownAddresses
         if found.isEmpty {
-            hosts.insert(host)
+            requiredHosts.insert(host)
             let held = lists.hosts[host]?.cached
             // The backend is added once the lookup completes.
             guard held?.hasResult == true || entry.isConfigured else {
@@ -130,23 +130,23 @@ struct PoolComposition: Sendable {
         let hostEndpoint = Endpoint.host(host, port: port)
         var used = ipv4.isEmpty ? ipv6 : ipv4
         if !ipv6.isEmpty, !ipv4.isEmpty {
-            families.insert(hostEndpoint)
-            if lists.families[hostEndpoint]?.cached.values == [.ipv6] { used = ipv6 }
+            endpointsToProbe.insert(hostEndpoint)
+            if lists.addressFamilies[hostEndpoint]?.cached.values == [.ipv6] { used = ipv6 }
         }
         backend.entry = entry.service ?? backend.name
-        let expansion = HostExpansion(of: backend, at: used, port: port, before: before[hostEndpoint])
+        let expansion = HostExpansion(of: backend, at: used, port: port, before: previousExpansions[hostEndpoint])
         expansions[hostEndpoint] = expansion
         for backend in expansion.backends {
             let address = backend.resolved[0]
-            if !removed.contains(address), addresses.insert(address).inserted { append(backend) }
+            if !removedAddresses.contains(address), usedAddresses.insert(address).inserted { append(backend) }
         }
     }
 
     /// Adds a host with the addresses that the pool does not have yet; if there are none, adds nothing.
     private mutating func add(_ backend: Pool.Backend, at endpoints: [Endpoint], of entry: PoolEntry) {
-        let free = endpoints.filter { !removed.contains($0) && !addresses.contains($0) }
+        let free = endpoints.filter { !removedAddresses.contains($0) && !usedAddresses.contains($0) }
         guard !free.isEmpty else { return }
-        addresses.formUnion(free)
+        usedAddresses.formUnion(free)
         var backend = backend
         backend.resolved = free
         backend.entry = entry.service
@@ -155,13 +155,13 @@ struct PoolComposition: Sendable {
 
     private mutating func append(_ backend: Pool.Backend) {
         guard backends.count < Pool.backendLimit else {
-            if backends.count == Pool.backendLimit, omitted.last != Self.overLimitMessage {
-                omitted.append(Self.overLimitMessage)
+            if backends.count == Pool.backendLimit, omittedBackends.last != Self.overLimitMessage {
+                omittedBackends.append(Self.overLimitMessage)
             }
             return
         }
-        guard names.insert(backend.name).inserted else {
-            omitted.append("\(backend.name): duplicate backend name")
+        guard usedNames.insert(backend.name).inserted else {
+            omittedBackends.append("\(backend.name): duplicate backend name")
             return
         }
         backends.append(backend)

@@ -31,7 +31,7 @@ final class RemoteListFetcher: Sendable {
     }
 
     private let fetch: ListFetch
-    private let known = Mutex<[RemoteListKey: CacheEntry]>([:])
+    private let cached = Mutex<[RemoteListKey: CacheEntry]>([:])
 
     init(fetching fetch: @escaping ListFetch) {
         self.fetch = fetch
@@ -47,32 +47,33 @@ final class RemoteListFetcher: Sendable {
                 lists[RemoteListKey(pool: pool.name, name: list.name)] = list
             }
         }
-        return known.withLock { known in
-            let changed = lists.filter { listKey, list in known[listKey].map { $0.list != list } ?? false }
-            known = known.filter { lists[$0.key] == $0.value.list }
-            for (listKey, list) in lists where known[listKey] == nil { known[listKey] = CacheEntry(list: list) }
+        return cached.withLock { cached in
+            let changed = lists.filter { listKey, list in cached[listKey].map { $0.list != list } ?? false }
+            cached = cached.filter { lists[$0.key] == $0.value.list }
+            for (listKey, list) in lists where cached[listKey] == nil { cached[listKey] = CacheEntry(list: list) }
             return Array(changed.keys)
         }
     }
 
     /// All lists that pools need.
-    var listKeys: [RemoteListKey] { known.withLock { Array($0.keys) } }
+    var listKeys: [RemoteListKey] { cached.withLock { Array($0.keys) } }
 
     /// Fetches a list.
     ///
     /// - Returns: The list or the error, and the maximum delay until the next request.
     func refresh(at listKey: RemoteListKey) async -> (answer: DiscoveryResult<BackendListEntry>, interval: Duration) {
         var last = (
-            answer: DiscoveryResult<BackendListEntry>.failed(reason: "no pool uses this list"), interval: Duration.seconds(1)
+            answer: DiscoveryResult<BackendListEntry>.failed(reason: "no pool uses this list"),
+            interval: Duration.seconds(1)
         )
-        while let before = known.withLock({ $0[listKey] }) {
+        while let before = cached.withLock({ $0[listKey] }) {
             let (answer, version) = await download(to: before)
             last = (answer, before.list.interval)
-            let isCurrent = known.withLock { known in
-                guard known[listKey]?.list == before.list else { return false }
+            let isCurrent = cached.withLock { cached in
+                guard cached[listKey]?.list == before.list else { return false }
                 // After a failure the last version is still known.
                 if case .failed = answer { return true }
-                known[listKey] = CacheEntry(list: before.list, version: version, answer: answer)
+                cached[listKey] = CacheEntry(list: before.list, version: version, answer: answer)
                 return true
             }
             // If the entry is not current, a reload changed or removed the list during the download.
@@ -81,13 +82,13 @@ final class RemoteListFetcher: Sendable {
         return last
     }
 
-    private func download(to known: CacheEntry) async -> (
+    private func download(to cached: CacheEntry) async -> (
         DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?
     ) {
-        let list = known.list
+        let list = cached.list
         let names = Set(list.headers.map { $0.name.lowercased() })
         let own =
-            Self.defaultHeaders.filter { !names.contains($0.name.lowercased()) } + [known.version].compactMap(\.self)
+            Self.defaultHeaders.filter { !names.contains($0.name.lowercased()) } + [cached.version].compactMap(\.self)
         let response = await fetch(list, own + list.headers.map { ($0.name, $0.value) })
         func failed(_ reason: String) -> (DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?) {
             (.failed(reason: reason), nil)
@@ -95,8 +96,8 @@ final class RemoteListFetcher: Sendable {
         switch response {
         case .failed(let reason): return failed(reason)
         case .response(304, _, _):
-            guard let answer = known.answer, known.version != nil else { return failed("returned status 304") }
-            return (answer, known.version)
+            guard let answer = cached.answer, cached.version != nil else { return failed("returned status 304") }
+            return (answer, cached.version)
         case .response(200, _, let body):
             if let encoding = response["content-encoding"], encoding.lowercased() != "identity" {
                 return failed("is unexpectedly compressed; disable compression on the server")
@@ -105,7 +106,7 @@ final class RemoteListFetcher: Sendable {
                 return failed("is an HTML page; use the URL of a backend list")
             }
             let answer = await BlockingWorkThread.value {
-                DiscoveryResult(list: body, named: list.name, sizeMax: list.maxSize, lifetime: list.interval)
+                DiscoveryResult(list: body, named: list.name, maxSize: list.maxSize, lifetime: list.interval)
             }
             return answer.map { ($0, response.conditionalHeader) }
                 ?? failed("cannot be read: the system has no more threads")

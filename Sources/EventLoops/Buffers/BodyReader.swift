@@ -159,7 +159,7 @@ package struct BodyReader {
         }
         while true {
             let event = bytes.withUnsafeReadableBytes { raw in
-                decoder.next(UnsafeRawBufferPointer(rebasing: raw[position..<end]), hopNames: hopNames)
+                decoder.next(UnsafeRawBufferPointer(rebasing: raw[position..<end]), hopByHopNames: hopNames)
             }
             switch event {
             case .data(let count):
@@ -171,7 +171,7 @@ package struct BodyReader {
                     runStart = position + count
                 }
                 position += count
-            case .replaced(let count, let size):
+            case .nonCanonicalSizeLine(let count, let size):
                 emitRun(upTo: position)
                 if !plain { emit(Self.sizeLine(size)) }
                 position += count
@@ -204,7 +204,7 @@ package struct BodyReader {
 
     private static func sizeLine(_ size: UInt64) -> ByteBuffer {
         var line = ByteBuffer()
-        line.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.lengthMax) {
+        line.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.maxLength) {
             ChunkSizeLine.write(size, into: $0)
         }
         return line

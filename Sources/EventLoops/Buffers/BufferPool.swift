@@ -5,9 +5,9 @@ package struct BufferPool {
     /// The maximum number of spare buffers.
     ///
     /// More concurrent requests than this cause allocations.
-    package static var spareMax: Int { 256 }
+    package static var maxSpare: Int { 256 }
     /// A buffer that grew beyond this many bytes is not kept.
-    static var capacityMax: Int { 16_384 }
+    static var maxCapacity: Int { 16_384 }
     /// The capacity of a new buffer, enough for a typical browser's rewritten request head.
     static var initialCapacity: Int { 1_024 }
 
@@ -25,7 +25,7 @@ package struct BufferPool {
     }
 
     package mutating func recycle(_ buffer: consuming ByteBuffer) {
-        guard self.spare.count < Self.spareMax, buffer.capacity <= Self.capacityMax else { return }
+        guard self.spare.count < Self.maxSpare, buffer.capacity <= Self.maxCapacity else { return }
         self.spare.append(buffer)
     }
 }

@@ -8,7 +8,7 @@ package struct BufferRing {
     /// The maximum number of buffers.
     ///
     /// More responses than this in one iteration cause allocations.
-    private static let countMax = 64
+    private static let maxCount = 64
 
     /// An entry is nil while its buffer is being filled.
     private var buffers: [ByteBuffer?] = [nil]
@@ -26,7 +26,7 @@ package struct BufferRing {
             self.index = next
             return buffer
         }
-        if self.buffers[next] != nil, self.buffers.count < Self.countMax {
+        if self.buffers[next] != nil, self.buffers.count < Self.maxCount {
             self.index += 1
             self.buffers.insert(nil, at: self.index)
         } else {
@@ -39,7 +39,7 @@ package struct BufferRing {
     ///
     /// Its bytes may still be in use.
     package mutating func recycle(_ buffer: consuming ByteBuffer) {
-        self.buffers[self.index] = buffer.capacity <= BufferPool.capacityMax ? buffer : nil
+        self.buffers[self.index] = buffer.capacity <= BufferPool.maxCapacity ? buffer : nil
     }
 
     private mutating func takeFree(_ index: Int) -> ByteBuffer? {

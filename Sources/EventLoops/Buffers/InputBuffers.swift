@@ -15,22 +15,22 @@ final class InputBuffers {
     /// Up to this size, received bytes are copied to a small buffer, so that keeping them does not occupy a large one.
     private static let copyThreshold = 4_096
     /// The maximum number of retained large buffers that are tracked for reuse.
-    private static let spareMax = 8
+    private static let maxSpare = 8
 
     private let allocator = ByteBufferAllocator()
-    private var large: ByteBuffer
+    private var largeBuffer: ByteBuffer
     /// The storage of ``largeBuffer``, valid until that buffer is handed out.
     private var largeMemory: UnsafeMutableRawPointer?
     /// Whether ``largeBuffer`` may be referenced elsewhere.
     ///
     /// Also true before the first read.
     private var isLargeShared: Bool = true
-    private var small: ByteBuffer
-    private var spare: [ByteBuffer] = []
+    private var smallBuffer: ByteBuffer
+    private var spareBuffers: [ByteBuffer] = []
 
     init() {
-        self.large = self.allocator.buffer(capacity: Self.size)
-        self.small = self.allocator.buffer(capacity: Self.copyThreshold)
+        self.largeBuffer = self.allocator.buffer(capacity: Self.size)
+        self.smallBuffer = self.allocator.buffer(capacity: Self.copyThreshold)
     }
 
     /// The result of a read.
@@ -44,41 +44,41 @@ final class InputBuffers {
 
     /// Reads from a socket once.
     func receive(from socket: CInt) -> ReadResult {
-        if self.isLargeShared { self.renewLarge() }
+        if self.isLargeShared { self.ensureUniqueLargeBuffer() }
         let count = recv(socket, self.largeMemory, Self.size, CInt(MSG_DONTWAIT))
         guard count > 0 else { return count == 0 ? .end : .failure(errno) }
         guard count <= Self.copyThreshold else {
             self.isLargeShared = true
-            self.large.moveWriterIndex(to: count)
-            return .bytes(self.large)
+            self.largeBuffer.moveWriterIndex(to: count)
+            return .bytes(self.largeBuffer)
         }
         let bytes = UnsafeRawBufferPointer(start: self.largeMemory, count: count)
-        if self.small.modifyIfUniquelyOwned({ $0.moveWriterIndex(to: $0.setBytes(bytes, at: 0)) }) == nil {
-            self.small = self.allocator.buffer(capacity: Self.copyThreshold)
-            self.small.writeBytes(bytes)
+        if self.smallBuffer.modifyIfUniquelyOwned({ $0.moveWriterIndex(to: $0.setBytes(bytes, at: 0)) }) == nil {
+            self.smallBuffer = self.allocator.buffer(capacity: Self.copyThreshold)
+            self.smallBuffer.writeBytes(bytes)
         }
-        return .bytes(self.small)
+        return .bytes(self.smallBuffer)
     }
 
     /// Ensures that the large buffer is uniquely owned.
-    private func renewLarge() {
-        if self.large.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
-        self.largeMemory = self.large.withVeryUnsafeMutableBytes(\.baseAddress)
+    private func ensureUniqueLargeBuffer() {
+        if self.largeBuffer.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
+        self.largeMemory = self.largeBuffer.withVeryUnsafeMutableBytes(\.baseAddress)
         self.isLargeShared = false
     }
 
     /// Replaces the large buffer while its contents are still referenced.
     private func replaceLarge() {
         // The oldest one is probably held for a slow receiver; it is freed when that is done.
-        if self.spare.count == Self.spareMax { self.spare.removeFirst() }
-        self.spare.append(self.large)
-        for index in self.spare.indices {
-            let isFree: Void? = self.spare[index].modifyIfUniquelyOwned { $0.clear() }
+        if self.spareBuffers.count == Self.maxSpare { self.spareBuffers.removeFirst() }
+        self.spareBuffers.append(self.largeBuffer)
+        for index in self.spareBuffers.indices {
+            let isFree: Void? = self.spareBuffers[index].modifyIfUniquelyOwned { $0.clear() }
             guard isFree == nil else {
-                self.large = self.spare.remove(at: index)
+                self.largeBuffer = self.spareBuffers.remove(at: index)
                 return
             }
         }
-        self.large = self.allocator.buffer(capacity: Self.size)
+        self.largeBuffer = self.allocator.buffer(capacity: Self.size)
     }
 }

@@ -4,7 +4,7 @@ package import NIOCore
 /// Bytes that were written to a connection and that the kernel has not accepted yet.
 package struct OutputQueue {
     /// The maximum number of buffers per system call.
-    private static let iovecsMax = 32
+    private static let maxIovecs = 32
     /// Writes up to this size for a slow receiver are coalesced, since each would otherwise pin a whole receive buffer.
     private static let coalesceThreshold = 1_024
     private static let coalesceCapacity = 8_192
@@ -13,9 +13,9 @@ package struct OutputQueue {
     ///
     /// It is nil rather than empty, since all empty buffers share one object whose reference count would be contended.
     private var first: ByteBuffer?
-    private var others: [ByteBuffer] = []
+    private var laterBuffers: [ByteBuffer] = []
     /// The index of the next buffer in ``laterBuffers``.
-    private var next = 0
+    private var nextIndex = 0
     /// Whether the last buffer belongs to the queue, so that small writes can be appended to it.
     private var isLastCoalesced = false
     package private(set) var byteCount = 0
@@ -27,7 +27,7 @@ package struct OutputQueue {
     /// Appends a buffer.
     ///
     /// `isReceiverSlow` means that the receiver has not accepted all earlier bytes.
-    package mutating func append(_ bytes: ByteBuffer, isSlow: Bool) {
+    package mutating func append(_ bytes: ByteBuffer, isReceiverSlow: Bool) {
         let count = bytes.readableBytes
         guard count > 0 else { return }
         defer { self.byteCount += count }
@@ -35,16 +35,16 @@ package struct OutputQueue {
             self.first = bytes
             return
         }
-        guard isSlow, count <= Self.coalesceThreshold else {
-            self.others.append(bytes)
+        guard isReceiverSlow, count <= Self.coalesceThreshold else {
+            self.laterBuffers.append(bytes)
             self.isLastCoalesced = false
             return
         }
-        if !self.isLastCoalesced || self.others[self.others.count - 1].writableBytes < count {
-            self.others.append(ByteBufferAllocator().buffer(capacity: Self.coalesceCapacity))
+        if !self.isLastCoalesced || self.laterBuffers[self.laterBuffers.count - 1].writableBytes < count {
+            self.laterBuffers.append(ByteBufferAllocator().buffer(capacity: Self.coalesceCapacity))
             self.isLastCoalesced = true
         }
-        self.others[self.others.count - 1].writeImmutableBuffer(bytes)
+        self.laterBuffers[self.laterBuffers.count - 1].writeImmutableBuffer(bytes)
     }
 
     /// The result of a system call.
@@ -63,7 +63,7 @@ package struct OutputQueue {
         guard let first = self.first else { return .all }
         var offered = first.readableBytes
         let sent =
-            self.next == self.others.count
+            self.nextIndex == self.laterBuffers.count
             ? first.withUnsafeReadableBytes { Glibc.send(socket, $0.baseAddress, $0.count, flags) }
             : self.sendVectored(first, to: socket, flags: flags, offered: &offered)
         guard sent >= 0 else { return .failure(errno) }
@@ -72,11 +72,11 @@ package struct OutputQueue {
     }
 
     private func sendVectored(_ first: ByteBuffer, to socket: CInt, flags: CInt, offered: inout Int) -> Int {
-        let count = min(Self.iovecsMax, 1 + self.others.count - self.next)
+        let count = min(Self.maxIovecs, 1 + self.laterBuffers.count - self.nextIndex)
         return withUnsafeTemporaryAllocation(of: iovec.self, capacity: count) { iovecs in
             offered = 0
             for index in 0..<count {
-                let buffer = index == 0 ? first : self.others[self.next + index - 1]
+                let buffer = index == 0 ? first : self.laterBuffers[self.nextIndex + index - 1]
                 // The pointer stays valid, because the queue keeps the memory.
                 offered += buffer.readableBytes
                 buffer.withUnsafeReadableBytes {
@@ -113,16 +113,16 @@ package struct OutputQueue {
         var left = count
         while let size = self.first?.readableBytes, left >= size {
             left -= size
-            guard self.next < self.others.count else {
+            guard self.nextIndex < self.laterBuffers.count else {
                 self.removeAll()
                 return
             }
-            self.first = self.others[self.next]
-            self.others[self.next] = ByteBuffer()
-            self.next += 1
-            if self.next == self.others.count {
-                self.others.removeAll(keepingCapacity: self.others.capacity <= 16)
-                self.next = 0
+            self.first = self.laterBuffers[self.nextIndex]
+            self.laterBuffers[self.nextIndex] = ByteBuffer()
+            self.nextIndex += 1
+            if self.nextIndex == self.laterBuffers.count {
+                self.laterBuffers.removeAll(keepingCapacity: self.laterBuffers.capacity <= 16)
+                self.nextIndex = 0
                 self.isLastCoalesced = false
             }
         }
@@ -131,8 +131,8 @@ package struct OutputQueue {
 
     mutating func removeAll() {
         self.first = nil
-        self.others = []
-        self.next = 0
+        self.laterBuffers = []
+        self.nextIndex = 0
         self.isLastCoalesced = false
         self.byteCount = 0
     }

@@ -6,7 +6,7 @@ import NIOCore
 /// a burst of 256 KiB to each of ten thousand clients would occupy gigabytes.
 package struct TLSWriteQueue {
     /// The maximum bytes per flush, which fit in 32 KiB with the overhead of two TLS records.
-    package static let sizeMax = 32_000
+    package static let maxSize = 32_000
 
     private var buffers: [ByteBuffer] = []
     private var index = 0
@@ -23,7 +23,7 @@ package struct TLSWriteQueue {
             return nil
         }
         let left = self.buffers[self.index].readableBytes
-        if left > Self.sizeMax { return self.buffers[self.index].readSlice(length: Self.sizeMax) }
+        if left > Self.maxSize { return self.buffers[self.index].readSlice(length: Self.maxSize) }
         var chunk = self.take()
         // A head and a small body are sent together.
         while self.index < self.buffers.count,

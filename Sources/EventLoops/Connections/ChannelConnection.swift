@@ -97,7 +97,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     // MARK: Connection operations
 
     override func send(_ bytes: ByteBuffer) {
-        guard self.tlsWrites != nil, !self.hasUnflushed, 1...TLSWriteQueue.sizeMax ~= bytes.readableBytes else {
+        guard self.tlsWrites != nil, !self.hasUnflushed, 1...TLSWriteQueue.maxSize ~= bytes.readableBytes else {
             super.send(bytes)
             return
         }
@@ -198,7 +198,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.tlsBuffers = nil
         self.tls?.removed()
         // A connection that breaks while it is being activated ends without `channelInactive`.
-        self.ended()
+        self.notifyClosed()
     }
 
     func channelActive(context: ChannelHandlerContext) { self.notify(.connected) }
@@ -246,10 +246,10 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.close(isOrderly: false)
     }
 
-    func channelInactive(context: ChannelHandlerContext) { self.ended() }
+    func channelInactive(context: ChannelHandlerContext) { self.notifyClosed() }
 
     /// Notifies the delegate once that the connection has closed.
-    private func ended() {
+    private func notifyClosed() {
         guard !self.isClosed else { return }
         self.isClosed = true
         self.notify(.ended)

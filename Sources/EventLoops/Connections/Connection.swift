@@ -49,11 +49,11 @@ open class Connection: SocketSource {
     }
 
     /// The maximum number of file bytes copied per call.
-    private static let fileCopyMax = 65_536
+    private static let maxFileCopy = 65_536
 
     /// Sends a prefix of a file's byte range, after all earlier writes.
     package func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
-        let count = min(part.count, Self.fileCopyMax)
+        let count = min(part.count, Self.maxFileCopy)
         var bytes = ByteBufferAllocator().buffer(capacity: count)
         guard file.read(part.prefix(count), into: &bytes) else { return .failed }
         self.send(bytes)

@@ -58,6 +58,6 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
     ) -> ByteBuffer {
         var route: ProxyProtocolHeader.AddressPair?
         if let source, let target { route = ProxyProtocolHeader.AddressPair(source: source, destination: target) }
-        return ByteBuffer(bytes: ProxyProtocolHeader.local(version, addresses: route))
+        return ByteBuffer(bytes: ProxyProtocolHeader.serializeLocal(version, addresses: route))
     }
 }

@@ -35,9 +35,9 @@ final class SocketChannel: @unchecked Sendable {
     private var isOutputClosing = false
     private var outputPromise: EventLoopPromise<Void>?
     /// The number of bytes written so far.
-    private var writtenCount: UInt64 = 0
+    private var writtenByteCount: UInt64 = 0
     /// Write promises, each fulfilled once the kernel has accepted all bytes up to its offset.
-    private var promises: CircularBuffer<(end: UInt64, promise: EventLoopPromise<Void>)>?
+    private var writePromises: CircularBuffer<(end: UInt64, promise: EventLoopPromise<Void>)>?
 
     private init(_ connection: SocketConnection) {
         self.connection = connection
@@ -126,10 +126,10 @@ final class SocketChannel: @unchecked Sendable {
             promise?.fail(ChannelError.outputClosed)
             return
         }
-        self.writtenCount += UInt64(bytes.readableBytes)
+        self.writtenByteCount += UInt64(bytes.readableBytes)
         if let promise {
-            if self.promises == nil { self.promises = CircularBuffer(initialCapacity: 4) }
-            self.promises?.append((self.writtenCount, promise))
+            if self.writePromises == nil { self.writePromises = CircularBuffer(initialCapacity: 4) }
+            self.writePromises?.append((self.writtenByteCount, promise))
         }
         self.tlsBuffers?.encrypted(bytes)
         self.connection.enqueue(bytes)
@@ -138,12 +138,12 @@ final class SocketChannel: @unchecked Sendable {
 
     /// Completes the promises for bytes that the kernel has accepted.
     func completeWritePromises() {
-        guard self.promises != nil, self.connectPromise == nil else { return }
+        guard self.writePromises != nil, self.connectPromise == nil else { return }
         // Reading `queuedBytes` sends any batched write, which may break the output.
-        let taken = self.writtenCount - UInt64(self.connection.queuedBytes)
+        let taken = self.writtenByteCount - UInt64(self.connection.queuedBytes)
         guard !self.connection.isOutputBroken else { return }
-        while let first = self.promises?.first, first.end <= taken {
-            self.promises?.removeFirst()
+        while let first = self.writePromises?.first, first.end <= taken {
+            self.writePromises?.removeFirst()
             first.promise.succeed(())
         }
     }
@@ -178,7 +178,7 @@ final class SocketChannel: @unchecked Sendable {
         }
         self.isOpen = false
         self.connection.close()
-        for (_, promise) in self.promises.take() ?? [] { promise.fail(error) }
+        for (_, promise) in self.writePromises.take() ?? [] { promise.fail(error) }
         self.outputPromise.take()?.fail(error)
         promise?.succeed(())
         if self.isActive {
@@ -251,7 +251,7 @@ extension SocketChannel: ConnectionDelegate {
             self.close0(error: error ?? ChannelError.eof, mode: .all, promise: nil)
         }
         self.removeHandlers(pipeline: self.pipeline)
-        self.tlsBuffers.take()?.end()
+        self.tlsBuffers.take()?.cancelIdleCheck()
         self.closePromise.succeed(())
     }
 }

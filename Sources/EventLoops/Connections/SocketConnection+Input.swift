@@ -47,7 +47,7 @@ extension SocketConnection {
     }
 
     private func readOnce() {
-        switch self.loop.input.receive(from: self.socket) {
+        switch self.loop.inputBuffers.receive(from: self.socket) {
         case .bytes(let bytes):
             self.input.isReadPending = false
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).

@@ -86,7 +86,7 @@ extension SocketConnection {
     }
 
     private func queueRest(_ rest: ByteBuffer) {
-        self.output.queue.append(rest, isSlow: false)
+        self.output.queue.append(rest, isReceiverSlow: false)
         self.awaitWritability()
     }
 

@@ -96,7 +96,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Completes a pending connect and returns whether it succeeded.
     ///
     /// A failed connection is closed.
-    private func isConnected(_ events: SocketEvents) -> Bool {
+    private func finishConnect(_ events: SocketEvents) -> Bool {
         guard !events.contains(.failed) else {
             self.fail(StreamSocket.takeError(self.socket) ?? ECONNRESET, "connect")
             return false
@@ -115,7 +115,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     ///
     /// The kernel would hold it for 200 ms, which delays a backend that speaks first. `mayWait` defers this to the end
     /// of the loop iteration, since the client's first bytes may still arrive.
-    private func endHandshake(mayWait: Bool) {
+    private func sendHandshakeACK(mayWait: Bool) {
         guard self.output.owesAcknowledgement, !self.output.holdsHandshake, self.socket >= 0 else { return }
         guard !mayWait else { return self.loop.resumeSoon(self) }
         self.output.owesAcknowledgement = false
@@ -124,7 +124,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override func holdHandshake(_ isHeld: Bool) {
         self.output.holdsHandshake = isHeld
-        self.endHandshake(mayWait: false)
+        self.sendHandshakeACK(mayWait: false)
     }
 
     // MARK: Events
@@ -134,9 +134,9 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.input.apply(events)
         if events.contains(.failed) { self.hasError = true }
         let wasConnecting = self.isConnecting
-        if wasConnecting, !self.isConnected(events) { return }
+        if wasConnecting, !self.finishConnect(events) { return }
         if events.contains(.writable) { self.socketBecameWritable() }
-        self.endHandshake(mayWait: wasConnecting)
+        self.sendHandshakeACK(mayWait: wasConnecting)
         self.readAvailable()
         if self.hasError, !self.input.isReadPending || self.input.isClosed { self.readSocketError() }
         if !self.pendingEvents.isEmpty { self.deliverPendingEvents() }
@@ -195,7 +195,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         assert(self.loop.isOnThread)
         self.sendBatched()
         guard self.acceptsWrites else { return }
-        self.output.queue.append(bytes, isSlow: self.output.isFull)
+        self.output.queue.append(bytes, isReceiverSlow: self.output.isFull)
         if self.output.isFull { self.checkHighWatermark() }
     }
 

@@ -5,7 +5,7 @@ package import NIOCore
 /// The subrequest is balanced, queued and retried like a client's request.
 package final class SubrequestConnection: Connection {
     /// The maximum response size in bytes, which is enough for a login page.
-    private static let sizeMax = 1 << 20
+    private static let maxSize = 1 << 20
 
     private let eventLoop: any EventLoop
     private var response = ByteBuffer()
@@ -36,7 +36,7 @@ package final class SubrequestConnection: Connection {
     }
 
     package override func enqueue(_ bytes: ByteBuffer) {
-        guard self.response.readableBytes + bytes.readableBytes <= Self.sizeMax else {
+        guard self.response.readableBytes + bytes.readableBytes <= Self.maxSize else {
             self.isTooLong = true
             return
         }

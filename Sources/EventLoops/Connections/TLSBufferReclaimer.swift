@@ -66,7 +66,7 @@ final class TLSBufferReclaimer {
     func decrypted(_ buffer: ByteBuffer) { if self.input.track(buffer) { self.checkLater() } }
 
     /// Cancels the pending idle check.
-    func end() { if let timerID = self.timerID.take() { self.socket.loop.cancelTimer(timerID) } }
+    func cancelIdleCheck() { if let timerID = self.timerID.take() { self.socket.loop.cancelTimer(timerID) } }
 
     private func checkLater() {
         self.wasUsed = true
@@ -75,13 +75,13 @@ final class TLSBufferReclaimer {
 
     private func scheduleCheck() {
         self.timerID = self.socket.loop.setTimer(at: NIODeadline.now().uptimeNanoseconds + Self.interval) {
-            self.check()
+            self.releasePagesIfIdle()
         }
     }
 
     /// Releases the pages unless the connection was used since the last check or has queued output.
-    func check() {
-        self.end()
+    func releasePagesIfIdle() {
+        self.cancelIdleCheck()
         // The socket's queue has slices of the output buffer.
         guard !self.wasUsed, self.socket.queuedBytes == 0 else {
             self.wasUsed = false

@@ -22,7 +22,7 @@ open class TLSConnectionState {
     }
 
     /// Replaces the TLS handler, which must not have seen any of the handshake yet.
-    package final func change(to handler: NIOSSLHandler, in channel: any Channel) throws {
+    package final func replaceHandler(to handler: NIOSSLHandler, in channel: any Channel) throws {
         let (former, pipeline) = (self.handler, channel.pipeline.syncOperations)
         try pipeline.addHandler(handler, position: .before(former))
         self.handler = handler

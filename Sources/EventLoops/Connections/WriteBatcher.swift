@@ -10,11 +10,11 @@ final class WriteBatcher {
     /// The maximum size of a batched write.
     ///
     /// Copying more costs more than batching saves.
-    static let writeMax: Int = 4_096
+    static let maxWrite: Int = 4_096
     /// The maximum total size of a batch in bytes.
     static let capacity: Int = 49_152
     /// Nanoseconds after which a batch is sent even if events remain.
-    static let delayMax: UInt64 = 100_000
+    static let maxDelay: UInt64 = 100_000
 
     /// The position of a write in the batch buffer; empty for none.
     typealias BatchRange = Range<UInt16>
@@ -44,7 +44,7 @@ final class WriteBatcher {
     /// `fill` copies the `count` bytes.
     @inline(__always)
     func hold(_ count: Int, of sender: SocketConnection, fill: (UnsafeMutableRawBufferPointer) -> Void) -> BatchRange? {
-        guard self.isOpen, count <= Self.writeMax else { return nil }
+        guard self.isOpen, count <= Self.maxWrite else { return nil }
         if self.usedBytes + count > Self.capacity { self.sendAll() }
         let start = self.usedBytes
         self.usedBytes += count
@@ -63,7 +63,7 @@ final class WriteBatcher {
         guard !self.senders.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds
         guard let since = self.heldSince else { return self.heldSince = now }
-        if now &- since >= Self.delayMax { self.sendAll() }
+        if now &- since >= Self.maxDelay { self.sendAll() }
     }
 
     private func sendAll() {

@@ -3,7 +3,7 @@
 /// Storage is recycled, so a busy loop does not allocate.
 struct DoubleBufferedList<Element> {
     /// The largest capacity that is kept for reuse.
-    private static var recycledCapacityMax: Int { 1_024 }
+    private static var maxRecycledCapacity: Int { 1_024 }
 
     private var waiting: [Element] = []
     /// An empty array with reserved capacity.
@@ -26,7 +26,7 @@ struct DoubleBufferedList<Element> {
 
     /// Keeps a drained array's storage for reuse.
     mutating func recycle(_ list: consuming [Element]) {
-        guard 1...Self.recycledCapacityMax ~= list.capacity else { return }
+        guard 1...Self.maxRecycledCapacity ~= list.capacity else { return }
         list.removeAll(keepingCapacity: true)
         self.spare = list
     }

@@ -17,7 +17,7 @@ struct ScheduledTaskQueue {
     }
 
     /// Up to this many entries of cancelled tasks are not worth removing.
-    private static let staleMax = 64
+    private static let maxCancelledEntries = 64
 
     private var heap: [Entry] = []
     private var tasks: [UInt64: () -> Void] = [:]
@@ -25,7 +25,7 @@ struct ScheduledTaskQueue {
     var isEmpty: Bool { self.tasks.isEmpty }
 
     /// When the next task is due at the earliest; nil when there is none.
-    var next: NIODeadline? { self.tasks.isEmpty ? nil : self.heap.first?.deadline }
+    var nextDeadline: NIODeadline? { self.tasks.isEmpty ? nil : self.heap.first?.deadline }
 
     /// Adds a task.
     ///
@@ -39,7 +39,7 @@ struct ScheduledTaskQueue {
     /// Cancels a task; does nothing when it is not in the queue.
     mutating func remove(_ id: UInt64) {
         guard self.tasks.removeValue(forKey: id) != nil else { return }
-        guard self.heap.count - self.tasks.count > max(Self.staleMax, self.heap.count / 2) else { return }
+        guard self.heap.count - self.tasks.count > max(Self.maxCancelledEntries, self.heap.count / 2) else { return }
         let tasks = self.tasks
         self.heap = self.heap.filter { tasks[$0.id] != nil }.sorted { $0.isBefore($1) }
     }

@@ -39,7 +39,7 @@ extension SocketLoop: EventLoop {
     /// Stops the thread once its pending tasks have run.
     package func shutdownGracefully(queue: DispatchQueue, _ callback: @escaping @Sendable ((any Error)?) -> Void) {
         self.finish()
-        self.threads.shutdownGracefully(queue: queue, callback)
+        self.threadPool.shutdownGracefully(queue: queue, callback)
     }
 
     private func onThread(_ task: @escaping @Sendable () -> Void) {

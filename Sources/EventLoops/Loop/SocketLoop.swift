@@ -14,7 +14,7 @@ import Systemd
 /// takes one call. To other code this is a normal `EventLoop`; code that needs a channel uses ``SocketChannel``.
 package final class SocketLoop: @unchecked Sendable {
     /// The maximum number of socket events per iteration.
-    private static let eventsMax = 256
+    private static let maxEvents = 256
     /// The epoll user data that identifies ``wakeupFD``.
     private static let wakeupToken = UInt64.max
     /// The value of ``thread`` after the thread has ended.
@@ -31,7 +31,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// An eventfd that wakes the thread when there are tasks.
     private let wakeupFD: CInt
     /// The pool with the loop's single thread.
-    let threads = NIOThreadPool(numberOfThreads: 1)
+    let threadPool = NIOThreadPool(numberOfThreads: 1)
     private let thread = Atomic<UInt>(0)
     private let mailbox = NIOLockedValueBox(Mailbox())
     /// Whether there may be tasks in the mailbox.
@@ -40,21 +40,21 @@ package final class SocketLoop: @unchecked Sendable {
 
     // The following properties are used by the loop's thread only.
 
-    private let events = UnsafeMutablePointer<clinux_event>.allocate(capacity: SocketLoop.eventsMax)
-    private var table = SocketSourceTable()
+    private let events = UnsafeMutablePointer<clinux_event>.allocate(capacity: SocketLoop.maxEvents)
+    private var sourceTable = SocketSourceTable()
     private var scheduledTasks = ScheduledTaskQueue()
     /// Tasks that were added on the loop's own thread.
     private var localTasks = DoubleBufferedList<() -> Void>()
-    private var ended = DoubleBufferedList<SocketSource>()
+    private var closedSources = DoubleBufferedList<SocketSource>()
     /// Sources that yielded with work left for the next iteration.
-    private var unfinished = DoubleBufferedList<SocketSource>()
+    private var unfinishedSources = DoubleBufferedList<SocketSource>()
     /// Sources to resume after this iteration's events are handled.
-    private var deferred = DoubleBufferedList<SocketSource>()
+    private var deferredSources = DoubleBufferedList<SocketSource>()
     private var isHandlingEvents = false
     /// The receive buffers of all connections.
-    let input = InputBuffers()
+    let inputBuffers = InputBuffers()
     let writeBatcher = WriteBatcher()
-    private var isEnding = false
+    private var isShuttingDown = false
     /// All input that arrived by this time has been read, so earlier timeouts cannot be caused by loop lag.
     private var drainedUntil = NIODeadline.uptimeNanoseconds(0)
     /// The number of consecutive polls that filled the event array, and when the first began.
@@ -89,8 +89,8 @@ package final class SocketLoop: @unchecked Sendable {
     /// file descriptor is available.
     package static func start(iterationEnded: @escaping () -> Void = {}) throws -> SocketLoop {
         let loop = try self.make(isEmbedded: false, iterationEnded: iterationEnded)
-        loop.threads.start()
-        loop.threads.submit { _ in loop.run() }
+        loop.threadPool.start()
+        loop.threadPool.submit { _ in loop.run() }
         return loop
     }
 
@@ -126,7 +126,7 @@ package final class SocketLoop: @unchecked Sendable {
     package func watch(_ socket: CInt, for source: SocketSource, isShared: Bool = false) -> Bool {
         assert(self.isOnThread)
         let events = isShared ? CLINUX_READABLE | CLINUX_EXCLUSIVE : CLINUX_READABLE
-        var event = clinux_event(events: events, data: self.table.add(source, for: socket))
+        var event = clinux_event(events: events, data: self.sourceTable.add(source, for: socket))
         return clinux_epoll_control(self.epollFD, CLINUX_WATCH, socket, &event) == 0
     }
 
@@ -140,7 +140,7 @@ package final class SocketLoop: @unchecked Sendable {
         assert(self.isOnThread)
         var events = CLINUX_CHANGES | CLINUX_READABLE | CLINUX_FINISHED | CLINUX_URGENT
         if writable { events |= CLINUX_WRITABLE }
-        var event = clinux_event(events: events, data: self.table.add(source, for: socket))
+        var event = clinux_event(events: events, data: self.sourceTable.add(source, for: socket))
         let operation = isRegistered ? CLINUX_WATCH_OTHERWISE : CLINUX_WATCH
         return clinux_epoll_control(self.epollFD, operation, socket, &event) == 0
     }
@@ -148,13 +148,13 @@ package final class SocketLoop: @unchecked Sendable {
     /// Closes a socket; no further event of it is reported.
     package func close(_ socket: CInt) {
         assert(self.isOnThread)
-        self.table.remove(socket)
+        self.sourceTable.remove(socket)
         Glibc.close(socket)
     }
 
     package func unwatch(_ socket: CInt) {
         assert(self.isOnThread)
-        self.table.remove(socket)
+        self.sourceTable.remove(socket)
         var event = clinux_event(events: 0, data: 0)
         _ = clinux_epoll_control(self.epollFD, CLINUX_UNWATCH, socket, &event)
     }
@@ -162,7 +162,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// Retains a closed source until the iteration ends, since pending events may refer to it, and then notifies it.
     package func retainForIteration(_ source: SocketSource) {
         assert(self.isOnThread)
-        self.ended.append(source)
+        self.closedSources.append(source)
     }
 
     /// Resumes a source in the next iteration, after all sources with events.
@@ -170,7 +170,7 @@ package final class SocketLoop: @unchecked Sendable {
         assert(self.isOnThread)
         guard !source.isResumeScheduled else { return }
         source.isResumeScheduled = true
-        self.unfinished.append(source)
+        self.unfinishedSources.append(source)
     }
 
     /// Resumes a source after this iteration's events, which saves a poll, or else in the next iteration.
@@ -179,17 +179,17 @@ package final class SocketLoop: @unchecked Sendable {
         guard self.isHandlingEvents else { return self.resumeNextIteration(source) }
         guard !source.isResumeScheduled else { return }
         source.isResumeScheduled = true
-        self.deferred.append(source)
+        self.deferredSources.append(source)
     }
 
     /// Notifies closed sources that the iteration has ended, including any that close as a result.
     ///
     /// Must not be called by a source.
     package func endIteration() {
-        while !self.ended.isEmpty {
-            let sources = self.ended.take()
+        while !self.closedSources.isEmpty {
+            let sources = self.closedSources.take()
             for source in sources { source.iterationEnded() }
-            self.ended.recycle(sources)
+            self.closedSources.recycle(sources)
         }
     }
 
@@ -245,17 +245,17 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     /// Ends the thread after it has run all tasks added so far.
-    package func finish() { self.perform { self.isEnding = true } }
+    package func finish() { self.perform { self.isShuttingDown = true } }
 
     // MARK: The thread
 
     private func run() {
         self.thread.store(pthread_self(), ordering: .relaxed)
-        while !self.isEnding { self.runIteration(waits: true) }
-        for source in self.table.sources { source.loopEnded() }
+        while !self.isShuttingDown { self.runIteration(waits: true) }
+        for source in self.sourceTable.sources { source.loopEnded() }
         self.performTasks(isLast: true)
-        self.table = SocketSourceTable()
-        self.unfinished = DoubleBufferedList()
+        self.sourceTable = SocketSourceTable()
+        self.unfinishedSources = DoubleBufferedList()
         self.thread.store(Self.noThread, ordering: .relaxed)
         self.closeDescriptors()
     }
@@ -279,30 +279,30 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     private func handleSocketEvents(waits: Bool) {
-        let unfinished = self.unfinished.take()
-        defer { self.unfinished.recycle(unfinished) }
-        for source in unfinished { source.isResumeScheduled = false }
+        let unfinishedSources = self.unfinishedSources.take()
+        defer { self.unfinishedSources.recycle(unfinishedSources) }
+        for source in unfinishedSources { source.isResumeScheduled = false }
         let start = NIODeadline.now()
-        let isIdle = waits && unfinished.isEmpty && self.localTasks.isEmpty
+        let isIdle = waits && unfinishedSources.isEmpty && self.localTasks.isEmpty
         let timeout = isIdle ? self.millisecondsToNextTimer(from: start) : 0
-        let count = Int(clinux_epoll_wait(self.epollFD, self.events, CInt(Self.eventsMax), timeout))
+        let count = Int(clinux_epoll_wait(self.epollFD, self.events, CInt(Self.maxEvents), timeout))
         self.updateDrainedTime(count, since: start)
         self.eventCount = max(0, count)
-        guard count > 0 || !unfinished.isEmpty else { return }
+        guard count > 0 || !unfinishedSources.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds
         self.isHandlingEvents = true
         self.writeBatcher.open()
         for index in 0..<max(0, count) {
             let event = self.events[index]
             if event.data != Self.wakeupToken {
-                self.table.source(named: event.data)?.becameReady(SocketEvents(rawValue: event.events), now: now)
+                self.sourceTable.source(named: event.data)?.becameReady(SocketEvents(rawValue: event.events), now: now)
                 self.writeBatcher.sendIfDue()
             } else {
                 var wakeups: UInt64 = 0
                 _ = read(self.wakeupFD, &wakeups, MemoryLayout<UInt64>.size)
             }
         }
-        self.resume(unfinished, now: now)
+        self.resume(unfinishedSources, now: now)
         self.isHandlingEvents = false
         self.resumeDeferred(now: now)
         self.writeBatcher.close()
@@ -321,11 +321,11 @@ package final class SocketLoop: @unchecked Sendable {
     ///
     /// Further deferrals wait for the next iteration.
     private func resumeDeferred(now: UInt64) {
-        guard !self.deferred.isEmpty else { return }
-        let deferred = self.deferred.take()
-        for source in deferred { source.isResumeScheduled = false }
-        self.resume(deferred, now: now)
-        self.deferred.recycle(deferred)
+        guard !self.deferredSources.isEmpty else { return }
+        let deferredSources = self.deferredSources.take()
+        for source in deferredSources { source.isResumeScheduled = false }
+        self.resume(deferredSources, now: now)
+        self.deferredSources.recycle(deferredSources)
     }
 
     /// Advances ``drainedUntil`` after a poll that returned `count` events.
@@ -333,23 +333,23 @@ package final class SocketLoop: @unchecked Sendable {
     /// `count` is negative after a signal such as SIGCONT. Input that arrived during the stop is then still unread.
     private func updateDrainedTime(_ count: Int, since start: NIODeadline) {
         guard count >= 0 else { return }
-        guard count == Self.eventsMax || self.fullPolls.count > 0 else { return self.drainedUntil = start }
+        guard count == Self.maxEvents || self.fullPolls.count > 0 else { return self.drainedUntil = start }
         if self.fullPolls.count == 0 { self.fullPolls.since = start }
         self.fullPolls.count += 1
         // Epoll rotates through ready sockets, so timers fire late but are not starved under saturation.
-        guard count < Self.eventsMax || self.fullPolls.count * Self.eventsMax > self.table.size else { return }
-        self.drainedUntil = count < Self.eventsMax ? start : self.fullPolls.since
+        guard count < Self.maxEvents || self.fullPolls.count * Self.maxEvents > self.sourceTable.size else { return }
+        self.drainedUntil = count < Self.maxEvents ? start : self.fullPolls.since
         self.fullPolls.count = 0
     }
 
     /// The maximum rounds of tasks per iteration, so that tasks that keep adding tasks cannot starve sockets.
-    private static let taskRounds = 8
+    private static let maxTaskRounds = 8
 
     /// Runs the waiting tasks; when the loop ends, all of them and those that they add.
     private func performTasks(isLast: Bool = false) {
         for task in self.takeRemoteTasks(isLast: isLast) { task() }
         var rounds = 0
-        while !self.localTasks.isEmpty || isLast && !self.ended.isEmpty, isLast || rounds < Self.taskRounds {
+        while !self.localTasks.isEmpty || isLast && !self.closedSources.isEmpty, isLast || rounds < Self.maxTaskRounds {
             let tasks = self.localTasks.take()
             for task in tasks { task() }
             self.localTasks.recycle(tasks)
@@ -375,7 +375,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// The time until the next scheduled task, rounded up; -1 when there is none.
     private func millisecondsToNextTimer(from now: NIODeadline) -> CInt {
-        guard let next = self.scheduledTasks.next else { return -1 }
+        guard let next = self.scheduledTasks.nextDeadline else { return -1 }
         let left = (next - now).nanoseconds
         return left <= 0 ? 0 : CInt(clamping: (left + 999_999) / 1_000_000)
     }

@@ -8,7 +8,7 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     package static let size = 32
 
     /// Family, port, and the IPv4 address.
-    var head: UInt64 = 0
+    var familyPortAndIPv4: UInt64 = 0
     /// The first half of the IPv6 address; ``low`` has the other.
     var high: UInt64 = 0
     var low: UInt64 = 0
@@ -37,11 +37,12 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
 
     /// Compares two addresses, including scope and port.
     package static func == (one: RawSocketAddress, other: RawSocketAddress) -> Bool {
-        one.head == other.head && one.high == other.high && one.low == other.low && one.scope == other.scope
+        one.familyPortAndIPv4 == other.familyPortAndIPv4 && one.high == other.high && one.low == other.low
+            && one.scope == other.scope
     }
 
     package func hash(into hasher: inout Hasher) {
-        hasher.combine(self.head)
+        hasher.combine(self.familyPortAndIPv4)
         hasher.combine(self.high)
         hasher.combine(self.low)
         hasher.combine(self.scope)

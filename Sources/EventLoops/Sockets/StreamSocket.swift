@@ -53,7 +53,7 @@ package enum StreamSocket {
     }
 
     /// Returns the length of a listening socket's accept queue, or nil for a Unix socket.
-    package static func waitingConnections(in socket: CInt) -> Int? {
+    package static func acceptQueueLength(in socket: CInt) -> Int? {
         // For a listening socket, Linux reports the length of the accept queue in this field.
         self.tcpInfo(of: socket).map { Int($0.tcpi_unacked) }
     }

@@ -14,13 +14,13 @@ package final class TimerWheel {
     /// comes.
     static let slotCount: UInt64 = 1_024
     /// The minimum nanoseconds between wake-ups, which leaves the event loop time for its sockets.
-    private static let wakeUpGapMin: UInt64 = 1_000_000
+    private static let minWakeUpGap: UInt64 = 1_000_000
 
     private let eventLoop: any EventLoop
     private let clock: LoopClock
     private var slots: [TimedObjectList]
     /// One bit for each slot, set if it is not empty, so that the next wake-up is found without visiting the slots.
-    private var occupied: [UInt64]
+    private var occupiedSlotBits: [UInt64]
     /// The last tick whose slot was processed.
     private var processedTick: UInt64
     /// The tick of the scheduled wake-up; `UInt64.max` when there is none.
@@ -32,7 +32,7 @@ package final class TimerWheel {
         self.eventLoop = eventLoop
         self.clock = clock
         self.slots = Array(repeating: TimedObjectList(), count: Int(Self.slotCount))
-        self.occupied = Array(repeating: 0, count: Int(Self.slotCount / 64))
+        self.occupiedSlotBits = Array(repeating: 0, count: Int(Self.slotCount / 64))
         self.processedTick = (now ?? clock.now) / Self.tickNanoseconds
     }
 
@@ -84,18 +84,18 @@ package final class TimerWheel {
             // go into a slot that this pass still has to process with objects of another revolution.
             self.processedTick = tick
             let slot = Int(tick % Self.slotCount)
-            if self.isOccupied(slot) { self.serve(slot: slot, nowTick: nowTick, now: now) }
+            if self.isOccupied(slot) { self.expire(slot: slot, nowTick: nowTick, now: now) }
             tick &+= 1
         }
     }
 
-    private func serve(slot: Int, nowTick: UInt64, now: UInt64) {
+    private func expire(slot: Int, nowTick: UInt64, now: UInt64) {
         // Objects that callbacks add to this very slot are due a whole revolution later, so the present list is taken out first.
-        self.serving = self.slots[slot]
-        self.servingSlot = slot
+        self.expiringObjects = self.slots[slot]
+        self.expiringSlot = slot
         self.slots[slot] = TimedObjectList()
         self.setOccupied(slot, false)
-        while let object = self.serving.popFirst() {
+        while let object = self.expiringObjects.popFirst() {
             if object.deadlineTick <= nowTick {
                 object.deadlineTick = .max
                 object.deadlineReached(now: now)
@@ -103,12 +103,12 @@ package final class TimerWheel {
                 self.link(object)
             }
         }
-        self.servingSlot = -1
+        self.expiringSlot = -1
     }
 
     /// The rest of the list that is being processed; callbacks may remove objects from it.
-    private var serving = TimedObjectList()
-    private var servingSlot = -1
+    private var expiringObjects = TimedObjectList()
+    private var expiringSlot = -1
 
     private func link(_ object: TimedObject) {
         let horizon = self.processedTick &+ Self.slotCount &- 1
@@ -121,8 +121,8 @@ package final class TimerWheel {
     private func unlink(_ object: TimedObject) {
         guard object.linkedTick != .max else { return }
         let slot = Int(object.linkedTick % Self.slotCount)
-        if slot == self.servingSlot, object.linkedTick <= self.processedTick {
-            self.serving.remove(object)
+        if slot == self.expiringSlot, object.linkedTick <= self.processedTick {
+            self.expiringObjects.remove(object)
         } else {
             self.slots[slot].remove(object)
             if self.slots[slot].isEmpty { self.setOccupied(slot, false) }
@@ -130,12 +130,12 @@ package final class TimerWheel {
     }
 
     private func isOccupied(_ slot: Int) -> Bool {
-        self.occupied[slot >> 6] & (1 << UInt64(slot & 63)) != 0
+        self.occupiedSlotBits[slot >> 6] & (1 << UInt64(slot & 63)) != 0
     }
 
     private func setOccupied(_ slot: Int, _ value: Bool) {
         let bit: UInt64 = 1 << UInt64(slot & 63)
-        if value { self.occupied[slot >> 6] |= bit } else { self.occupied[slot >> 6] &= ~bit }
+        if value { self.occupiedSlotBits[slot >> 6] |= bit } else { self.occupiedSlotBits[slot >> 6] &= ~bit }
     }
 
     private func scheduleWakeUp(at tick: UInt64, notBefore earliest: UInt64 = 0) {
@@ -156,7 +156,7 @@ package final class TimerWheel {
         self.wakeTick = .max
         // The event loop polls sockets only when no task is due, so back-to-back wake-ups would starve them.
         if let next = self.nextOccupiedTick() {
-            self.scheduleWakeUp(at: next, notBefore: self.clock.now &+ Self.wakeUpGapMin)
+            self.scheduleWakeUp(at: next, notBefore: self.clock.now &+ Self.minWakeUpGap)
         }
     }
 
@@ -166,7 +166,7 @@ package final class TimerWheel {
         let end = self.processedTick &+ Self.slotCount
         while tick <= end {
             let slot = Int(tick % Self.slotCount)
-            let word = self.occupied[slot >> 6] >> UInt64(slot & 63)
+            let word = self.occupiedSlotBits[slot >> 6] >> UInt64(slot & 63)
             if word != 0 { return tick &+ UInt64(word.trailingZeroBitCount) }
             tick &+= UInt64(64 - (slot & 63))
         }

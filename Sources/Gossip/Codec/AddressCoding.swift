@@ -8,7 +8,7 @@ extension PayloadWriter {
 
     /// Appends the number of addresses, followed by the addresses.
     mutating func addresses(_ addresses: [PeerAddress]) {
-        let advertised = addresses.prefix(MemberRecord.alternateAddressesMax)
+        let advertised = addresses.prefix(MemberRecord.maxAlternateAddresses)
         byte(UInt8(advertised.count))
         for item in advertised { address(item) }
     }
@@ -29,7 +29,7 @@ extension PayloadReader {
         var addresses: [PeerAddress] = []
         for _ in 0..<count {
             guard let next = address() else { return nil }
-            if addresses.count < MemberRecord.alternateAddressesMax { addresses.append(next) }
+            if addresses.count < MemberRecord.maxAlternateAddresses { addresses.append(next) }
         }
         return addresses
     }

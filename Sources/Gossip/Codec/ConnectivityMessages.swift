@@ -34,7 +34,7 @@ struct ConnectivityResponse: Sendable, Equatable {
 extension PayloadWriter {
     /// Appends a connectivity request.
     @discardableResult
-    mutating func pathRequest(_ request: ConnectivityRequest) -> Bool {
+    mutating func connectivityRequest(_ request: ConnectivityRequest) -> Bool {
         let mark = begin(.pathRequest)
         fixed64(request.survey)
         varint(UInt64(request.names.count))
@@ -43,24 +43,24 @@ extension PayloadWriter {
     }
 
     @discardableResult
-    mutating func pathResponse(_ response: ConnectivityResponse) -> Bool {
+    mutating func connectivityResponse(_ response: ConnectivityResponse) -> Bool {
         let mark = begin(.pathResponse)
         byte(response.isFinished ? 1 : 0)
         varint(UInt64(response.entries.count))
         for entry in response.entries {
             fixed64(entry.name)
-            byte(Self.code(entry.result.udp) | Self.code(entry.result.tcp) << 2)
+            byte(Self.encodeReachability(entry.result.udp) | Self.encodeReachability(entry.result.tcp) << 2)
         }
         return end(mark)
     }
 
     /// Two bits: 0 for unknown, 1 for reachable, 2 for unreachable.
-    private static func code(_ passes: Bool?) -> UInt8 { passes.map { $0 ? 1 : 2 } ?? 0 }
+    private static func encodeReachability(_ passes: Bool?) -> UInt8 { passes.map { $0 ? 1 : 2 } ?? 0 }
 }
 
 extension PayloadReader {
     /// Reads a connectivity request.
-    mutating func pathRequest() -> ConnectivityRequest? {
+    mutating func connectivityRequest() -> ConnectivityRequest? {
         guard let survey = fixed64(), let count = count(ofAtLeast: 8) else { return nil }
         var names: [UInt64] = []
         names.reserveCapacity(count)
@@ -71,19 +71,22 @@ extension PayloadReader {
         return ConnectivityRequest(survey: survey, names: names)
     }
 
-    mutating func pathResponse() -> ConnectivityResponse? {
+    mutating func connectivityResponse() -> ConnectivityResponse? {
         guard let flags = byte(), let count = count(ofAtLeast: 9) else { return nil }
         var entries: [ConnectivityResponse.Entry] = []
         entries.reserveCapacity(count)
         for _ in 0..<count {
             guard let name = fixed64(), let bits = byte() else { return nil }
-            let result = ConnectivityResult(udp: Self.passes(bits), tcp: Self.passes(bits &>> 2))
+            let result = ConnectivityResult(
+                udp: Self.decodeReachability(bits),
+                tcp: Self.decodeReachability(bits &>> 2)
+            )
             entries.append(ConnectivityResponse.Entry(name: name, result: result))
         }
         return ConnectivityResponse(isFinished: flags & 1 != 0, entries: entries)
     }
 
-    private static func passes(_ bits: UInt8) -> Bool? {
+    private static func decodeReachability(_ bits: UInt8) -> Bool? {
         switch bits & 3 {
         case 1: true
         case 2: false

@@ -153,7 +153,7 @@ extension PayloadReader {
 
     /// Reads the identity of the member that a message is about.
     mutating func identity() -> MemberIdentity? {
-        guard let name = string(), !name.isEmpty, let epoch = varint(max: PayloadFormat.millisecondsMax) else {
+        guard let name = string(), !name.isEmpty, let epoch = varint(max: PayloadFormat.maxMilliseconds) else {
             return nil
         }
         return MemberIdentity(name: name, epoch: epoch)

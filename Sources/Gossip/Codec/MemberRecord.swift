@@ -23,7 +23,7 @@ struct MemberRecord: Sendable, Equatable {
     var isTCPBlocked = false
 
     /// The maximum number of alternate addresses sent per member.
-    static let alternateAddressesMax = 3
+    static let maxAlternateAddresses = 3
 }
 
 /// The leading fields of a member record, enough to skip known records without decoding the rest.
@@ -48,7 +48,7 @@ extension PayloadWriter {
         string(record.metadata.host)
         varint(UInt64(record.metadata.instance))
         string(record.metadata.zone)
-        string(record.metadata.version, max: PayloadFormat.versionMax)
+        string(record.metadata.version, max: PayloadFormat.maxVersion)
         byte((record.metadata.isReady ? 1 : 0) | (record.metadata.isDraining ? 2 : 0))
         if let alternateAddresses = record.alternateAddresses {
             addresses(alternateAddresses)
@@ -62,10 +62,10 @@ extension PayloadReader {
     /// Reads the leading fields of a member record.
     mutating func memberHead() -> MemberRecordHead? {
         guard let state = byte().flatMap(MemberState.init(rawValue:)),
-            let epoch = varint(max: PayloadFormat.millisecondsMax),
-            let incarnation = varint(max: PayloadFormat.incarnationMax),
+            let epoch = varint(max: PayloadFormat.maxMilliseconds),
+            let incarnation = varint(max: PayloadFormat.maxIncarnation),
             let name = string(), !name.isEmpty,
-            state == .alive || state == .left || incarnation <= PayloadFormat.accusedIncarnationMax
+            state == .alive || state == .left || incarnation <= PayloadFormat.maxAccusedIncarnation
         else { return nil }
         return MemberRecordHead(
             identity: MemberIdentity(name: name, epoch: epoch),
@@ -79,7 +79,7 @@ extension PayloadReader {
         guard let primaryAddress = address(),
             let accuser = fixed64(), let age = varint(max: UInt64(UInt32.max)),
             let host = string(), let instance = varint(max: UInt64(UInt16.max)), let zone = string(),
-            let version = string(max: PayloadFormat.versionMax), let flags = byte()
+            let version = string(max: PayloadFormat.maxVersion), let flags = byte()
         else { return nil }
         let metadata = MemberMetadata(
             host: host,

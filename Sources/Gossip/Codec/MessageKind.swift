@@ -62,17 +62,17 @@ enum PayloadFormat {
     /// The version, which is a payload's first byte.
     static let version: UInt8 = 1
     /// The maximum length in bytes of a node, host, zone, pool or backend name.
-    static let nameMax = 255
+    static let maxName = 255
     /// The maximum length in bytes of a version string.
-    static let versionMax = 64
+    static let maxVersion = 64
     /// The latest accepted timestamp, in milliseconds since 1970 (about the year 6000).
-    static let millisecondsMax: UInt64 = 1 << 47
+    static let maxMilliseconds: UInt64 = 1 << 47
     /// The highest incarnation accepted in an accusation.
     ///
     /// Real values only count events since the process started.
-    static let accusedIncarnationMax: UInt64 = 1 << 48
+    static let maxAccusedIncarnation: UInt64 = 1 << 48
     /// The highest valid incarnation.
     ///
-    /// It exceeds ``accusedIncarnationMax``, so any accusation can be refuted.
-    static let incarnationMax: UInt64 = 1 << 49
+    /// It exceeds ``maxAccusedIncarnation``, so any accusation can be refuted.
+    static let maxIncarnation: UInt64 = 1 << 49
 }

@@ -1,9 +1,9 @@
 extension BackendOverride.Kind {
     /// The message kind that carries overrides of this kind.
-    fileprivate var message: MessageKind { self == .override ? .override : .addition }
+    fileprivate var messageKind: MessageKind { self == .override ? .override : .addition }
 
     /// The minimum ``GossipProtocol`` number that a member needs to receive overrides of this kind.
-    var protocolNumber: UInt8 { self == .override ? GossipProtocol.first : GossipProtocol.additions }
+    var protocolNumber: UInt8 { self == .override ? GossipProtocol.first : GossipProtocol.backendAdditions }
 }
 
 extension PayloadWriter {
@@ -13,7 +13,7 @@ extension PayloadWriter {
     /// Members running the first release ignore the TTL and use the absolute expiry.
     @discardableResult
     mutating func backendOverride(_ backendOverride: BackendOverride, wall: UInt64? = nil) -> Bool {
-        let mark = begin(backendOverride.kind.message)
+        let mark = begin(backendOverride.kind.messageKind)
         let code = backendOverride.code
         byte(code.tag << 2 | (code.number == nil ? 0 : 1) | (backendOverride.expiry == nil ? 0 : 2))
         string(backendOverride.subject.pool)
@@ -39,7 +39,7 @@ extension PayloadReader {
     /// - Returns: The override, or nil if the message is invalid.
     mutating func backendOverride(_ kind: BackendOverride.Kind, wall: UInt64? = nil) -> BackendOverride? {
         guard let flags = byte(), let pool = string(), let backend = string(),
-            let milliseconds = varint(max: PayloadFormat.millisecondsMax), let counter = varint32(),
+            let milliseconds = varint(max: PayloadFormat.maxMilliseconds), let counter = varint32(),
             let origin = string(), !origin.isEmpty
         else { return nil }
         var code = BackendOverride.WireValue(tag: flags >> 2, number: nil)

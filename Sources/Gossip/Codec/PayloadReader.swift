@@ -88,7 +88,7 @@ struct PayloadReader {
     }
 
     /// Reads a string, or returns nil if it exceeds `max` bytes, is truncated or is not UTF-8.
-    mutating func string(max: Int = PayloadFormat.nameMax) -> String? {
+    mutating func string(max: Int = PayloadFormat.maxName) -> String? {
         guard let length = varint(), length <= UInt64(max), length <= UInt64(remaining) else { return nil }
         let start = position
         position += Int(length)

@@ -92,7 +92,7 @@ struct PayloadWriter {
     }
 
     /// Appends a length-prefixed UTF-8 string, truncated to `max` bytes at a character boundary.
-    mutating func string(_ value: String, max: Int = PayloadFormat.nameMax) {
+    mutating func string(_ value: String, max: Int = PayloadFormat.maxName) {
         let truncated = Self.truncate(value, to: max)
         varint(UInt64(truncated.utf8.count))
         bytes.append(contentsOf: truncated.utf8)

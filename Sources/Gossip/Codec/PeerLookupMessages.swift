@@ -40,7 +40,7 @@ extension PayloadWriter {
 
 extension PayloadReader {
     /// Reads a DNS lookup request.
-    mutating func nameQuestion() -> PeerLookupResult.Question? {
+    mutating func lookupQuestion() -> PeerLookupResult.Question? {
         guard let kind = byte().flatMap(PeerLookupResult.Question.Kind.init(rawValue:)), let name = string() else {
             return nil
         }
@@ -48,13 +48,13 @@ extension PayloadReader {
     }
 
     /// Reads the DNS answer that follows the question.
-    mutating func nameList() -> PeerLookupResult? {
-        guard let age = varint(max: PayloadFormat.millisecondsMax), let addresses = addressList(),
+    mutating func lookupResult() -> PeerLookupResult? {
+        guard let age = varint(max: PayloadFormat.maxMilliseconds), let addresses = addressList(),
             let count = count(ofAtLeast: 5)
         else { return nil }
         var list = PeerLookupResult(age: .milliseconds(Int64(age)), addresses: addresses)
         for _ in 0..<count {
-            guard let target = string(), let port = number(), let priority = number(), let weight = number(),
+            guard let target = string(), let port = varint16(), let priority = varint16(), let weight = varint16(),
                 let addresses = addressList()
             else { return nil }
             list.services.append(
@@ -71,7 +71,7 @@ extension PayloadReader {
         return list
     }
 
-    private mutating func number() -> UInt16? { varint(max: UInt64(UInt16.max)).map { UInt16($0) } }
+    private mutating func varint16() -> UInt16? { varint(max: UInt64(UInt16.max)).map { UInt16($0) } }
 
     private mutating func addressList() -> [[UInt8]]? {
         guard let count = count(ofAtLeast: 5) else { return nil }

@@ -19,7 +19,7 @@ package enum PeerQuery {
     package static func response(in payload: [UInt8]) -> [UInt8]? { body(.peerQueryResponse, in: payload) }
 
     private static func payload(_ kind: MessageKind, _ bytes: [UInt8], _ settings: GossipSettings) -> [UInt8]? {
-        var writer = PayloadWriter(limit: settings.transferMax)
+        var writer = PayloadWriter(limit: settings.maxTransfer)
         let mark = writer.begin(kind)
         writer.raw(bytes[...])
         return writer.end(mark) ? writer.bytes : nil

@@ -82,7 +82,7 @@ extension PayloadWriter {
     }
 
     /// Appends the first message of a transfer: one byte of flags, and this member's protocol number.
-    mutating func flags(_ kind: MessageKind, _ flags: UInt8) {
+    mutating func transferHeader(_ kind: MessageKind, _ flags: UInt8) {
         let mark = begin(kind)
         byte(flags)
         byte(GossipProtocol.current)

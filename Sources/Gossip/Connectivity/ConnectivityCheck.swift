@@ -15,20 +15,20 @@ struct ConnectivityCheck: Sendable {
         let peer: ConnectivityPeer
         var result = ConnectivityResult()
         /// The sequence numbers of the pings sent.
-        var pings: [UInt64] = []
+        var pingSequences: [UInt64] = []
         /// When the next ping is due, or when the last one times out.
-        var nextPing = Duration.zero
-        var stream = TCPProbeState.none
+        var nextPingAt = Duration.zero
+        var tcpProbeState = TCPProbeState.none
     }
 
     /// Pings without a response after which UDP counts as blocked: packet loss alone sometimes causes three in a row.
-    private static let pingsMax = 4
+    private static let maxPings = 4
     /// The interval between pings to one member, and the timeout of the last one.
     private static let pingInterval = Duration.milliseconds(300)
     /// The most pings sent in one step.
     private static let pingsPerStep = 32
     /// The maximum number of concurrent TCP probes.
-    private static let streamsMax = 6
+    private static let maxTCPProbes = 6
     /// The time between two steps.
     private static let stepInterval = Duration.milliseconds(50)
     /// The overall timeout.
@@ -36,10 +36,10 @@ struct ConnectivityCheck: Sendable {
     /// Paths without a result by then stay unknown.
     private static let timeout = Duration.seconds(10)
     /// The maximum number of surveys that share one check.
-    private static let surveysMax = 16
+    private static let maxSurveys = 16
 
     /// The IDs of the surveys that this check serves.
-    private var surveys: [UInt64]
+    private var surveyIDs: [UInt64]
     /// The paths to the members.
     var paths: [Path]
     private let deadline: Duration
@@ -48,7 +48,7 @@ struct ConnectivityCheck: Sendable {
 
     /// Starts probing `members` for the survey with the given ID.
     init(for survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
-        surveys = [survey]
+        surveyIDs = [survey]
         paths = members.map { Path(peer: $0) }
         deadline = now + Self.timeout
         dueAt = now
@@ -66,21 +66,21 @@ struct ConnectivityCheck: Sendable {
     ///
     /// A running check adopts every new survey.
     mutating func serves(_ survey: UInt64) -> Bool {
-        if surveys.contains(survey) { return true }
+        if surveyIDs.contains(survey) { return true }
         guard dueAt != nil else { return false }
-        if surveys.count < Self.surveysMax { surveys.append(survey) }
+        if surveyIDs.count < Self.maxSurveys { surveyIDs.append(survey) }
         return true
     }
 
     /// Marks members unreachable over UDP after too many lost pings, and returns the indices of the paths due for a
     /// ping.
-    mutating func takePings(now: Duration) -> [Int] {
+    mutating func takeDuePings(now: Duration) -> [Int] {
         var due: [Int] = []
-        for index in paths.indices where paths[index].result.udp == nil && paths[index].nextPing <= now {
-            if paths[index].pings.count >= Self.pingsMax {
+        for index in paths.indices where paths[index].result.udp == nil && paths[index].nextPingAt <= now {
+            if paths[index].pingSequences.count >= Self.maxPings {
                 paths[index].result.udp = false
             } else if due.count < Self.pingsPerStep {
-                paths[index].nextPing = now + Self.pingInterval
+                paths[index].nextPingAt = now + Self.pingInterval
                 due.append(index)
             }
         }
@@ -88,9 +88,9 @@ struct ConnectivityCheck: Sendable {
     }
 
     /// The index of the next path to send a TCP probe on; nil while enough are in progress.
-    var nextStream: Int? {
-        guard paths.count(where: { $0.stream == .open }) < Self.streamsMax else { return nil }
-        return paths.firstIndex { $0.stream == .none }
+    var nextTCPProbeIndex: Int? {
+        guard paths.count(where: { $0.tcpProbeState == .open }) < Self.maxTCPProbes else { return nil }
+        return paths.firstIndex { $0.tcpProbeState == .none }
     }
 
     /// Schedules the next step, or ends the check.
@@ -101,15 +101,17 @@ struct ConnectivityCheck: Sendable {
 
     /// Handles an ack and returns whether it belongs to this check.
     mutating func handleAck(_ sequence: UInt64, of sender: MemberIdentity) -> Bool {
-        let index = paths.firstIndex { $0.peer.name == sender.name && $0.pings.contains(sequence) }
+        let index = paths.firstIndex { $0.peer.name == sender.name && $0.pingSequences.contains(sequence) }
         guard let index else { return false }
         paths[index].result.udp = true
         return true
     }
 
-    mutating func endStream(to name: UInt64, passes: Bool) {
-        guard let index = paths.firstIndex(where: { $0.peer.nameHash == name && $0.stream == .open }) else { return }
-        paths[index].stream = .finished
+    mutating func finishTCPProbe(to name: UInt64, passes: Bool) {
+        guard let index = paths.firstIndex(where: { $0.peer.nameHash == name && $0.tcpProbeState == .open }) else {
+            return
+        }
+        paths[index].tcpProbeState = .finished
         paths[index].result.tcp = passes
     }
 }

@@ -12,10 +12,10 @@ struct ConnectivityPeer: Sendable {
 
     init(_ entry: MemberEntry) {
         name = entry.identity.name
-        target = entry.target
+        target = entry.pingTarget
         address = entry.address
         isLive = entry.isLive
-        supportsSurveys = entry.protocolNumber.map { $0 >= GossipProtocol.paths } ?? true
+        supportsSurveys = entry.protocolNumber.map { $0 >= GossipProtocol.connectivitySurveys } ?? true
     }
 
     /// The hash of its name, which identifies it in requests and responses.

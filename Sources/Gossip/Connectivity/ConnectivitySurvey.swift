@@ -3,23 +3,23 @@ struct ConnectivitySurvey: Sendable {
     struct Member: Sendable {
         let peer: ConnectivityPeer
         /// The member's response status, or nil while undecided.
-        var response: ConnectivitySurveyResult.ResponseStatus?
+        var status: ConnectivitySurveyResult.ResponseStatus?
         /// The member's results so far, keyed by name hash.
         var results: [UInt64: ConnectivityResult] = [:]
         /// Whether a response is awaited.
         var isPending = false
         /// The number of requests without a response.
-        var failures = 0
-        var nextPoll: Duration
+        var failureCount = 0
+        var nextPollAt: Duration
     }
 
-    private static let concurrentPollsMax = 4
+    private static let maxConcurrentPolls = 4
     /// The delay after the first request, about the duration of a successful check.
     private static let firstPollDelay = Duration.milliseconds(1_500)
     /// The interval between later polls.
     private static let pollInterval = Duration.milliseconds(500)
     /// The number of failed requests after which a member is no longer polled.
-    private static let failuresMax = 2
+    private static let maxFailures = 2
     /// The time between two steps.
     private static let stepInterval = Duration.milliseconds(50)
     /// The overall timeout, after which unfinished checks are abandoned.
@@ -34,7 +34,7 @@ struct ConnectivitySurvey: Sendable {
     /// Starts a survey of `members` with the given ID.
     init(_ survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
         self.members = members.map {
-            Member(peer: $0, response: $0.supportsSurveys ? nil : .unsupported, nextPoll: now)
+            Member(peer: $0, status: $0.supportsSurveys ? nil : .unsupported, nextPollAt: now)
         }
         request = ConnectivityRequest(survey: survey, names: members.map(\.nameHash))
         deadline = now + Self.timeout
@@ -42,9 +42,9 @@ struct ConnectivitySurvey: Sendable {
     }
 
     /// The index of the next member to ask; nil while enough are being asked, or none is due.
-    func nextPoll(now: Duration) -> Int? {
-        guard members.count(where: \.isPending) < Self.concurrentPollsMax else { return nil }
-        return members.firstIndex { $0.response == nil && !$0.isPending && $0.nextPoll <= now }
+    func nextMemberToPoll(now: Duration) -> Int? {
+        guard members.count(where: \.isPending) < Self.maxConcurrentPolls else { return nil }
+        return members.firstIndex { $0.status == nil && !$0.isPending && $0.nextPollAt <= now }
     }
 
     mutating func markPending(_ index: Int) { members[index].isPending = true }
@@ -55,15 +55,15 @@ struct ConnectivitySurvey: Sendable {
     mutating func receive(_ response: ConnectivityResponse?, of name: UInt64, now: Duration) {
         guard let index = members.firstIndex(where: { $0.peer.nameHash == name && $0.isPending }) else { return }
         members[index].isPending = false
-        members[index].nextPoll = now + (members[index].results.isEmpty ? Self.firstPollDelay : Self.pollInterval)
+        members[index].nextPollAt = now + (members[index].results.isEmpty ? Self.firstPollDelay : Self.pollInterval)
         if let response {
             for entry in response.entries { members[index].results[entry.name] = entry.result }
-            if response.isFinished { members[index].response = .responded }
+            if response.isFinished { members[index].status = .responded }
         } else {
-            members[index].failures += 1
+            members[index].failureCount += 1
             // A member that counts as dead is not asked again.
-            let isEnough = members[index].failures >= Self.failuresMax || !members[index].peer.isLive
-            if isEnough { members[index].response = .unreachable }
+            let isEnough = members[index].failureCount >= Self.maxFailures || !members[index].peer.isLive
+            if isEnough { members[index].status = .unreachable }
         }
     }
 
@@ -72,13 +72,13 @@ struct ConnectivitySurvey: Sendable {
     /// - Returns: The results once the survey is over; nil before.
     mutating func endStep(now: Duration) -> ConnectivitySurveyResult? {
         dueAt = now + Self.stepInterval
-        return now >= deadline || members.allSatisfy { $0.response != nil } ? result : nil
+        return now >= deadline || members.allSatisfy { $0.status != nil } ? result : nil
     }
 
     private var result: ConnectivitySurveyResult {
         var (passing, failedPaths) = (0, [ConnectivitySurveyResult.Path]())
         let sorted = members.sorted { $0.peer.name < $1.peer.name }
-        for from in sorted where from.response == .responded || !from.results.isEmpty {
+        for from in sorted where from.status == .responded || !from.results.isEmpty {
             for to in sorted where to.peer.name != from.peer.name {
                 let result = from.results[to.peer.nameHash] ?? ConnectivityResult()
                 if result == ConnectivityResult(udp: true, tcp: true) {
@@ -93,9 +93,9 @@ struct ConnectivitySurvey: Sendable {
                 name: member.peer.name,
                 address: member.peer.address,
                 isLive: member.peer.isLive,
-                status: member.response ?? (member.results.isEmpty ? .unreachable : .responded)
+                status: member.status ?? (member.results.isEmpty ? .unreachable : .responded)
             )
         }
-        return ConnectivitySurveyResult(members: surveyed, passing: passing, failures: failedPaths)
+        return ConnectivitySurveyResult(members: surveyed, workingPathCount: passing, failedPaths: failedPaths)
     }
 }

@@ -11,9 +11,9 @@ struct HealthReportTable: Sendable {
         var receivedDirectlyAt: Duration?
     }
 
-    private var stored: [BackendKey: Entry] = [:]
+    private var entries: [BackendKey: Entry] = [:]
 
-    var isEmpty: Bool { stored.isEmpty }
+    var isEmpty: Bool { entries.isEmpty }
 
     /// Merges up to `max` health reports and returns those that are newer than the stored ones.
     ///
@@ -24,17 +24,17 @@ struct HealthReportTable: Sendable {
     {
         healthReports.filter { healthReport in
             let checkedAt = now - .milliseconds(Int64(healthReport.ageMilliseconds))
-            if let old = stored[healthReport.key] {
+            if let old = entries[healthReport.key] {
                 if let trust {
                     // A state transfer may have taken seconds, which the ages in it do not include.
                     guard checkedAt > old.checkedAt, old.receivedDirectlyAt.map({ now - $0 > trust }) ?? true else {
                         return false
                     }
                 }
-            } else if stored.count >= max {
+            } else if entries.count >= max {
                 return false
             }
-            stored[healthReport.key] = Entry(
+            entries[healthReport.key] = Entry(
                 isUp: healthReport.isUp,
                 streak: healthReport.streak,
                 checkedAt: checkedAt,
@@ -47,8 +47,8 @@ struct HealthReportTable: Sendable {
     }
 
     /// Returns the reports refreshed within the given time, with updated ages, sorted by backend.
-    func fresh(now: Duration, within: Duration) -> [HealthReport] {
-        stored.filter { now - $0.value.reportedAt <= within }.sorted { $0.key < $1.key }.map { key, stored in
+    func recentReports(now: Duration, within: Duration) -> [HealthReport] {
+        entries.filter { now - $0.value.reportedAt <= within }.sorted { $0.key < $1.key }.map { key, stored in
             HealthReport(
                 key: key,
                 isUp: stored.isUp,
@@ -60,10 +60,10 @@ struct HealthReportTable: Sendable {
     }
 
     /// Removes reports that have not been refreshed for `age`.
-    mutating func forget(now: Duration, after age: Duration) {
-        guard !stored.isEmpty else { return }
-        if stored.contains(where: { now - $0.value.reportedAt > age }) {
-            stored = stored.filter { now - $0.value.reportedAt <= age }
+    mutating func removeExpired(now: Duration, after age: Duration) {
+        guard !entries.isEmpty else { return }
+        if entries.contains(where: { now - $0.value.reportedAt > age }) {
+            entries = entries.filter { now - $0.value.reportedAt <= age }
         }
     }
 }

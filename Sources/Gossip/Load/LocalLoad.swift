@@ -3,18 +3,18 @@ struct LocalLoad: Sendable {
     /// The maximum number of packets per tick.
     ///
     /// The remainder waits for the next tick.
-    private static let messagesPerTickMax = 4
+    private static let maxMessagesPerTick = 4
     /// The maximum size of a load message, excluding rates, counts and health reports.
     private static let overhead = 48
     /// The maximum number of unchanged client counts resent per tick, which leaves room for changed ones.
-    private static let repeatedClientsMax = 128
+    private static let maxRepeatedClients = 128
 
     /// The number of the last tick.
     private(set) var sequence: UInt64 = 0
-    private(set) var tickedAt: Duration?
+    private(set) var lastTickAt: Duration?
     private var report = LoadReport()
     private var healthReports: [HealthReport] = []
-    private var healthReportsAt = Duration.zero
+    private var healthReportsUpdatedAt = Duration.zero
     private var rateTable = RollingUpdateTable()
     private var countTable = RollingUpdateTable()
     private var healthReportTable = RollingUpdateTable()
@@ -37,7 +37,7 @@ struct LocalLoad: Sendable {
     /// Replaces the node's health reports, keeping at most `max`.
     mutating func update(_ healthReports: [HealthReport], now: Duration, max: Int) {
         self.healthReports = healthReports.count > max ? Array(healthReports.prefix(max)) : healthReports
-        healthReportsAt = now
+        healthReportsUpdatedAt = now
         let taken = self.healthReports
         healthReportTable.update(count: taken.count, keepsRemoved: false) {
             (taken[$0].key.rawValue, taken[$0].isUp ? 1 : 0)
@@ -57,16 +57,16 @@ struct LocalLoad: Sendable {
     ///   - wantsRelay: Whether receivers should forward the messages.
     /// - Returns: One message per packet. There is always at least one, with the node's totals.
     mutating func tick(now: Duration, refreshPeriod: Duration, limit: Int, wantsRelay: Bool) -> [LoadMessage] {
-        let elapsed = tickedAt.map { now - $0 } ?? refreshPeriod
+        let elapsed = lastTickAt.map { now - $0 } ?? refreshPeriod
         // 15 % more than the elapsed time calls for, so that late ticks do not make the round longer than the refresh period.
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
         sequence &+= 1
-        tickedAt = now
-        var dueHealthReports = healthReportTable.due(share: share)[...]
-        var dueRates = rateTable.due(share: share)[...]
-        var dueCounts = countTable.due(share: share)[...]
-        var dueClients = clientTable.due(
-            share: min(share, Double(Self.repeatedClientsMax) / Double(max(1, clientTable.count)))
+        lastTickAt = now
+        var dueHealthReports = healthReportTable.dueIndices(share: share)[...]
+        var dueRates = rateTable.dueIndices(share: share)[...]
+        var dueCounts = countTable.dueIndices(share: share)[...]
+        var dueClients = clientTable.dueIndices(
+            share: min(share, Double(Self.maxRepeatedClients) / Double(max(1, clientTable.count)))
         )[...]
         var uses = report.bucketUses[...]
         report.bucketUses = []
@@ -94,7 +94,7 @@ struct LocalLoad: Sendable {
             fill(&part.healthReports, from: &dueHealthReports, room: &room, now: now)
             fill(&part.report.clientCounts, from: &dueClients, room: &room)
             parts.append(part)
-        } while parts.count < Self.messagesPerTickMax
+        } while parts.count < Self.maxMessagesPerTick
             && !(dueHealthReports.isEmpty && dueRates.isEmpty && dueCounts.isEmpty && dueClients.isEmpty
                 && uses.isEmpty)
         return parts
@@ -116,7 +116,7 @@ struct LocalLoad: Sendable {
 
     private func healthReport(_ index: Int, now: Duration) -> HealthReport {
         var healthReport = healthReports[index]
-        let elapsed = (now - healthReportsAt).wholeMilliseconds
+        let elapsed = (now - healthReportsUpdatedAt).wholeMilliseconds
         healthReport.ageMilliseconds = UInt32(clamping: UInt64(healthReport.ageMilliseconds) &+ elapsed)
         healthReport.upForMilliseconds = healthReport.upForMilliseconds.map { UInt32(clamping: UInt64($0) &+ elapsed) }
         return healthReport

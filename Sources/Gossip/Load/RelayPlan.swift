@@ -11,7 +11,7 @@ struct RelayPlan: Sendable {
     private var segments: [[Int]] = []
     /// The members of this node's own segment, without the node.
     private(set) var neighbours: [Int] = []
-    private var phase = 0
+    private var rotationOffset = 0
 
     /// Recomputes the segments if the set of live members has changed.
     mutating func update(_ table: MemberTable) {
@@ -28,14 +28,14 @@ struct RelayPlan: Sendable {
         segments = Array(repeating: [], count: count)
         for (index, slot) in order.enumerated() { segments[index * count / order.count].append(slot) }
         neighbours = segments.first { $0.contains(0) }?.filter { $0 != 0 } ?? []
-        phase = Int(truncatingIfNeeded: table.entries[0].nameHash &>> 33)
+        rotationOffset = Int(truncatingIfNeeded: table.entries[0].nameHash &>> 33)
     }
 
     /// Returns the member table index of each segment's relay for a tick.
     ///
     /// Index 0 is this node.
     func relays(tick: UInt64) -> [Int] {
-        let turn = phase + Int(truncatingIfNeeded: tick & 0x7FFF_FFFF)
+        let turn = rotationOffset + Int(truncatingIfNeeded: tick & 0x7FFF_FFFF)
         return segments.filter { !$0.isEmpty }.map { $0[turn % $0.count] }
     }
 }

@@ -13,7 +13,7 @@ struct RollingUpdateTable: Sendable {
     /// How many times a removed key is sent as 0, once per round.
     ///
     /// With 10 % packet loss, the chance of losing all ten is 1 in 10^10.
-    static let zerosSentMax = 10
+    static let maxZerosSent = 10
     /// How many entries ahead a key is looked for before the slower search through a dictionary.
     private static let lookahead = 4
     private var entries: [Entry] = []
@@ -45,7 +45,7 @@ struct RollingUpdateTable: Sendable {
             var index = 0
             entries.removeAll { entry in
                 defer { index += 1 }
-                return index >= count && entry.zerosSent >= Self.zerosSentMax
+                return index >= count && entry.zerosSent >= Self.maxZerosSent
             }
         }
     }
@@ -54,7 +54,7 @@ struct RollingUpdateTable: Sendable {
     ///
     /// - Parameter share: The share of all entries that the regular round covers now, 0 to 1.
     /// - Returns: The indices, each once.
-    func due(share: Double) -> [Int] {
+    func dueIndices(share: Double) -> [Int] {
         guard !entries.isEmpty else { return [] }
         let quota = min(entries.count, Int((Double(entries.count) * max(0, share)).rounded(.up)))
         var due: [Int] = []
@@ -66,7 +66,7 @@ struct RollingUpdateTable: Sendable {
             let entry = entries[index]
             guard entry.lastSent != entry.value else { continue }
             let isInRound = (index - start + entries.count) % entries.count < quota
-            if !isInRound { changed.append((index, Self.change(entry))) }
+            if !isInRound { changed.append((index, Self.unsentDelta(entry))) }
         }
         if changed.count > 1 {
             changed.sort { $0.change == $1.change ? $0.index < $1.index : $0.change > $1.change }
@@ -81,7 +81,7 @@ struct RollingUpdateTable: Sendable {
         if index == (cursor < entries.count ? cursor : 0) { cursor = index + 1 }
     }
 
-    private static func change(_ entry: Entry) -> UInt64 {
+    private static func unsentDelta(_ entry: Entry) -> UInt64 {
         guard let lastSent = entry.lastSent else { return entry.value }
         return entry.value > lastSent ? entry.value - lastSent : lastSent - entry.value
     }
@@ -115,7 +115,7 @@ struct RollingUpdateTable: Sendable {
             if let lastSent = old.removeValue(forKey: next[index].key) { next[index].lastSent = lastSent }
         }
         if keepsRemoved {
-            for entry in passed where old[entry.key] != nil && entry.zerosSent < Self.zerosSentMax {
+            for entry in passed where old[entry.key] != nil && entry.zerosSent < Self.maxZerosSent {
                 // Kept even if 0 was sent last, since that packet may have been lost.
                 guard let lastSent = entry.lastSent else { continue }
                 next.append(Entry(key: entry.key, value: 0, lastSent: lastSent, zerosSent: entry.zerosSent))

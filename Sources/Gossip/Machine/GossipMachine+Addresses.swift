@@ -14,7 +14,7 @@ extension GossipMachine {
         seeds.localAddress = first
         isViewStale = true
         didLogUnreachable = false
-        announce(isForced: true)
+        announceSelf(isForced: true)
     }
 
     /// Fills in the alternate addresses that an older release dropped from the same record.
@@ -23,7 +23,7 @@ extension GossipMachine {
         guard record.incarnation == entry.incarnation, record.alternateAddresses != nil, !entry.hasAllAddresses else {
             return
         }
-        table.entries[slot].use(addressesOf: record, versions: table.versions)
+        table.entries[slot].use(addressesOf: record, versions: table.ipVersions)
         isViewStale = true
     }
 
@@ -31,9 +31,9 @@ extension GossipMachine {
     ///
     /// Switches to another of the member's addresses, if one is usable.
     mutating func sendFailed(to address: PeerAddress) {
-        if sendFailures.allow(at: time) { localHealth.fail() }
+        if sendFailureLimiter.allow(at: time) { localHealth.recordFailure() }
         for slot in table.live where table.entries[slot].address == address {
-            let other = table.entries[slot].addresses.first { $0 != address && table.versions.canReach($0) }
+            let other = table.entries[slot].addresses.first { $0 != address && table.ipVersions.canReach($0) }
             if let other { table.entries[slot].address = other }
         }
     }
@@ -43,19 +43,24 @@ extension GossipMachine {
         let entry = table.entries[slot]
         guard !entry.alternateAddresses.isEmpty else { return }
         for address in entry.addresses
-        where table.versions.canReach(address) && !address.isSameEndpoint(as: entry.address) {
+        where table.ipVersions.canReach(address) && !address.isSameEndpoint(as: entry.address) {
             let sequence = sendLinkPing(to: slot, at: address)
             links.add(
-                AlternateAddressProbe(slot: slot, epoch: entry.identity.epoch, address: address, sequence: sequence)
+                AlternateAddressProbe(
+                    memberSlot: slot,
+                    epoch: entry.identity.epoch,
+                    address: address,
+                    sequence: sequence
+                )
             )
         }
     }
 
     /// Switches to the alternate address at which a member responded.
     mutating func apply(_ detour: AlternateAddressProbe) {
-        let entry = table.entries[detour.slot]
+        let entry = table.entries[detour.memberSlot]
         // The member may have advertised other addresses since the ping.
         guard entry.identity.epoch == detour.epoch, entry.hasAddress(detour.address) else { return }
-        table.entries[detour.slot].address = detour.address
+        table.entries[detour.memberSlot].address = detour.address
     }
 }

@@ -24,7 +24,7 @@ extension GossipMachine {
     }
 
     mutating func requestCertificates(of name: String, _ request: [UInt8]) {
-        var writer = PayloadWriter(limit: settings.transferMax)
+        var writer = PayloadWriter(limit: settings.maxTransfer)
         guard let slot = table.slot(of: name), slot > 0, table.entries[slot].isLive, lifecycle == .running,
             supportedProtocol(by: slot) >= GossipProtocol.certificates,
             writer.certificates(.certificateRequest, request)
@@ -36,8 +36,8 @@ extension GossipMachine {
     }
 
     /// Returns the certificate response payload, or nil if there is none.
-    func respond(_ certificates: [UInt8]?) -> [UInt8]? {
-        var writer = PayloadWriter(limit: settings.transferMax)
+    func certificateResponse(_ certificates: [UInt8]?) -> [UInt8]? {
+        var writer = PayloadWriter(limit: settings.maxTransfer)
         guard let certificates, writer.certificates(.certificateResponse, certificates) else { return nil }
         writer.member(localRecord)
         return writer.bytes

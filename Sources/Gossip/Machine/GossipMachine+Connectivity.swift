@@ -16,25 +16,25 @@ struct ConnectivityState: Sendable {
 extension GossipMachine {
     /// Connectivity checks open no exchange while this many are in progress, which reserves the rest for failure
     /// detection.
-    private static let pathExchangesMax = 10
+    private static let maxConnectivityExchanges = 10
     /// Members that were declared dead within this time may be alive but unreachable, so they are checked too.
     private static let recentlyDeadWindow = Duration.seconds(600)
     /// The maximum number of recently dead members to check.
     ///
     /// Each costs the other members several seconds.
-    private static let recentlyDeadMax = 16
+    private static let maxRecentlyDead = 16
 
     /// Starts a connectivity survey.
     ///
     /// If one is already running, its result serves this request too.
     mutating func surveyConnectivity() {
-        guard lifecycle == .running, nameConflict == nil, paths.survey == nil else { return }
+        guard lifecycle == .running, nameConflict == nil, connectivity.survey == nil else { return }
         let lost = table.gone.filter { slot in
             slot > 0 && table.entries[slot].state == .dead && time - table.entries[slot].since < Self.recentlyDeadWindow
         }
-        let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.recentlyDeadMax)
+        let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.maxRecentlyDead)
         let members = ([0] + table.live + latest).map { ConnectivityPeer(table.entries[$0]) }
-        paths.survey = ConnectivitySurvey(random.next(), of: members, now: time)
+        connectivity.survey = ConnectivitySurvey(random.next(), of: members, now: time)
     }
 
     mutating func advanceConnectivityChecks() {
@@ -46,68 +46,70 @@ extension GossipMachine {
     ///
     /// The first request starts the check.
     mutating func respondToConnectivityRequest(_ request: ConnectivityRequest) -> [UInt8] {
-        var writer = PayloadWriter(limit: settings.transferMax)
-        writer.pathResponse(findPaths(for: request))
+        var writer = PayloadWriter(limit: settings.maxTransfer)
+        writer.connectivityResponse(startOrPollCheck(for: request))
         writer.member(localRecord)
         return writer.bytes
     }
 
-    private mutating func findPaths(for request: ConnectivityRequest) -> ConnectivityResponse {
-        if let check = paths.check, paths.check?.serves(request.survey) == true { return check.response }
+    private mutating func startOrPollCheck(for request: ConnectivityRequest) -> ConnectivityResponse {
+        if let check = connectivity.check, connectivity.check?.serves(request.survey) == true { return check.response }
         let wanted = Set(request.names)
-        let members = table.sorted.filter { $0 > 0 && wanted.contains(table.entries[$0].nameHash) }
+        let members = table.sortedSlots.filter { $0 > 0 && wanted.contains(table.entries[$0].nameHash) }
         let check = ConnectivityCheck(
             for: request.survey,
             of: members.map { ConnectivityPeer(table.entries[$0]) },
             now: time
         )
-        paths.check = check
+        connectivity.check = check
         return check.response
     }
 
     private mutating func continueSurvey() {
-        guard var survey = paths.survey, survey.dueAt <= time else { return }
-        while let index = survey.nextPoll(now: time) {
+        guard var survey = connectivity.survey, survey.dueAt <= time else { return }
+        while let index = survey.nextMemberToPoll(now: time) {
             let end = survey.members[index].peer
             if end.nameHash == localHash {
                 survey.markPending(index)
-                survey.receive(findPaths(for: survey.request), of: localHash, now: time)
+                survey.receive(startOrPollCheck(for: survey.request), of: localHash, now: time)
                 continue
             }
-            guard exchanges.count < Self.pathExchangesMax else { break }
-            var writer = PayloadWriter(limit: settings.transferMax)
-            writer.pathRequest(survey.request)
+            guard exchanges.count < Self.maxConnectivityExchanges else { break }
+            var writer = PayloadWriter(limit: settings.maxTransfer)
+            writer.connectivityRequest(survey.request)
             writer.member(localRecord)
-            guard openExchange(.survey(end.nameHash), to: end.address, request: writer.bytes) != nil else {
+            guard openExchange(.surveyPoll(end.nameHash), to: end.address, request: writer.bytes) != nil else {
                 break
             }
             survey.markPending(index)
         }
         let result = survey.endStep(now: time)
-        paths.survey = result == nil ? survey : nil
-        if let result { effects.append(.surveyed(result)) }
+        connectivity.survey = result == nil ? survey : nil
+        if let result { effects.append(.surveyCompleted(result)) }
     }
 
     private mutating func continueCheck() {
-        guard var check = paths.check, let due = check.dueAt, due <= time else { return }
-        for index in check.takePings(now: time) {
+        guard var check = connectivity.check, let due = check.dueAt, due <= time else { return }
+        for index in check.takeDuePings(now: time) {
             let sequence = nextSequence()
-            check.paths[index].pings.append(sequence)
-            var writer = PayloadWriter(limit: settings.payloadMax)
+            check.paths[index].pingSequences.append(sequence)
+            var writer = PayloadWriter(limit: settings.maxPayload)
             writer.ping(Ping(sequence: sequence, target: check.paths[index].peer.target))
             // Pad to the maximum size: a path that passes only small packets does not count as working.
-            writer.pad(to: settings.payloadMax)
+            writer.pad(to: settings.maxPayload)
             send(writer, to: check.paths[index].peer.address)
         }
-        while exchanges.count < Self.pathExchangesMax, let index = check.nextStream {
+        while exchanges.count < Self.maxConnectivityExchanges, let index = check.nextTCPProbeIndex {
             let end = check.paths[index].peer
-            var writer = PayloadWriter(limit: settings.transferMax)
+            var writer = PayloadWriter(limit: settings.maxTransfer)
             writer.streamPing(end.target)
             if nameConflict == nil { writer.member(localRecord) }
-            guard openExchange(.path(end.nameHash), to: end.address, request: writer.bytes) != nil else { break }
-            check.paths[index].stream = .open
+            guard openExchange(.connectivityProbe(end.nameHash), to: end.address, request: writer.bytes) != nil else {
+                break
+            }
+            check.paths[index].tcpProbeState = .open
         }
         check.endStep(now: time)
-        paths.check = check
+        connectivity.check = check
     }
 }

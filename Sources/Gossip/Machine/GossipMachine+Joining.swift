@@ -8,15 +8,15 @@ extension GossipMachine {
         startedAt = time
         isViewStale = true
         seeds.replace(addresses)
-        timers.probe = time + settings.probePeriod * random.fraction()
-        timers.digest = time + settings.digestInterval * (0.5 + 0.5 * random.fraction())
-        timers.reconnect = time + settings.reconnectInterval * (0.5 + 0.5 * random.fraction())
-        joinNext()
+        timers.nextProbeAt = time + settings.probePeriod * random.fraction()
+        timers.nextDigestAt = time + settings.digestInterval * (0.5 + 0.5 * random.fraction())
+        timers.nextReconnectAt = time + settings.reconnectInterval * (0.5 + 0.5 * random.fraction())
+        contactNextSeeds()
     }
 
     mutating func replaceSeeds(_ addresses: [PeerAddress]) {
         seeds.replace(addresses)
-        joinNext()
+        contactNextSeeds()
     }
 
     /// The number of seeds contacted concurrently.
@@ -32,20 +32,20 @@ extension GossipMachine {
 
     /// How long the node waits for any response before it considers itself alone.
     private var discoveryTimeout: Duration {
-        let isHostLocal = table.entries[0].address.isLoopback && !seeds.others.isEmpty && !seeds.allLeadToSelf
+        let isHostLocal = table.entries[0].address.isLoopback && !seeds.remoteAddresses.isEmpty && !seeds.allLeadToSelf
         return isHostLocal ? min(Self.loopbackDiscoveryTimeout, settings.discoveryTimeout) : settings.discoveryTimeout
     }
 
     /// Asks the next seeds for the cluster's state without waiting for those that have not responded yet, so that dead ones cost
     /// little time.
-    mutating func joinNext() {
-        timers.join = nil
+    mutating func contactNextSeeds() {
+        timers.nextJoinAt = nil
         guard lifecycle == .running, !isJoined else { return }
-        if seeds.others.isEmpty { return awaitMember() }
+        if seeds.remoteAddresses.isEmpty { return awaitMember() }
         // The protocol numbers of the seeds are not known yet.
-        let request = state(.stateRequest, sections: .all, for: GossipProtocol.first)
+        let request = encodeState(.stateRequest, sections: .all, for: GossipProtocol.first)
         for address in seeds.next(Self.concurrentSeeds) { _ = openExchange(.join, to: address, request: request) }
-        if seeds.isRoundOver { endJoinRound() } else { timers.join = time + Self.joinAttemptDelay }
+        if seeds.isRoundOver { endJoinRound() } else { timers.nextJoinAt = time + Self.joinAttemptDelay }
     }
 
     /// When no seed has responded, asks a member that was met in another way, since all seeds may be down; if that fails, starts a
@@ -56,15 +56,15 @@ extension GossipMachine {
             seeds.beginRound()
             return awaitMember()
         }
-        if !timers.didTryMember, let slot = randomLive(1).first {
+        if !timers.didTryMember, let slot = randomLiveSlots(1).first {
             timers.didTryMember = true
-            let request = state(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
+            let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
             if openExchange(.join, to: table.entries[slot].address, request: request) != nil { return }
         }
         timers.didTryMember = false
-        if table.live.isEmpty, time - startedAt >= discoveryTimeout { becomeAlone() }
+        if table.live.isEmpty, time - startedAt >= discoveryTimeout { reportNoPeersFound() }
         seeds.beginRound()
-        timers.join = time + settings.reconnectInterval * (0.5 + 0.5 * random.fraction())
+        timers.nextJoinAt = time + settings.reconnectInterval * (0.5 + 0.5 * random.fraction())
     }
 
     /// Waits to be contacted when no seed leads to another node.
@@ -72,34 +72,34 @@ extension GossipMachine {
     /// After a restart, members find this node and it fetches their state. A node that is never contacted starts a new
     /// cluster.
     private mutating func awaitMember() {
-        if table.live.isEmpty, time - startedAt >= discoveryTimeout { return becomeJoined() }
-        timers.join = time + (seeds.others.isEmpty ? Self.joinAttemptDelay : Self.selfSeedRetryDelay)
-        guard !exchanges.contains(.join), let slot = randomLive(1).first else { return }
-        let request = state(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
+        if table.live.isEmpty, time - startedAt >= discoveryTimeout { return markJoined() }
+        timers.nextJoinAt = time + (seeds.remoteAddresses.isEmpty ? Self.joinAttemptDelay : Self.selfSeedRetryDelay)
+        guard !exchanges.contains(.join), let slot = randomLiveSlots(1).first else { return }
+        let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
         _ = openExchange(.join, to: table.entries[slot].address, request: request)
     }
 
     /// Reports once that no member responds.
     ///
     /// Discovery continues.
-    private mutating func becomeAlone() {
+    private mutating func reportNoPeersFound() {
         guard !isAlone else { return }
         isAlone = true
-        effects.append(.alone)
+        effects.append(.noPeersFound)
     }
 
     /// Completes the join, once the cluster's state was fetched or no other node exists.
-    mutating func becomeJoined() {
+    mutating func markJoined() {
         guard !isJoined, lifecycle == .running else { return }
         isJoined = true
-        timers.join = nil
+        timers.nextJoinAt = nil
         effects.append(.joined)
-        if table.live.isEmpty, !seeds.others.isEmpty { becomeAlone() }
-        if !table.live.isEmpty { announce(isForced: true) }
+        if table.live.isEmpty, !seeds.remoteAddresses.isEmpty { reportNoPeersFound() }
+        if !table.live.isEmpty { announceSelf(isForced: true) }
     }
 
     /// Pings members that are locally marked dead but that peers report as alive.
-    mutating func verify() {
+    mutating func sendVerificationPings() {
         let table = self.table
         let items = verifications.takeDue(now: time) { item in
             guard let slot = table.slot(of: item.identity.name) else { return false }
@@ -118,13 +118,13 @@ extension GossipMachine {
     ///
     /// The packet is padded, since the response must not be longer.
     mutating func sendDiscoveryPing(to address: PeerAddress, target: Ping.Target, accusation: MemberRecord?) {
-        var writer = PayloadWriter(limit: settings.payloadMax)
+        var writer = PayloadWriter(limit: settings.maxPayload)
         let ping = Ping(sequence: nextSequence(), target: target, wantsRecord: true)
         if target == .anyone { seedPing = (ping.sequence, address) }
         writer.ping(ping)
         if let accusation { writer.member(accusation) }
         if nameConflict == nil { writer.member(localRecord) }
-        writer.pad(to: settings.payloadMax)
+        writer.pad(to: settings.maxPayload)
         send(writer, to: address)
     }
 
@@ -136,7 +136,7 @@ extension GossipMachine {
         if lifecycle == .running { record.incarnation = nextIncarnation }
         table.update(0, to: record, now: time)
         isViewStale = true
-        announce()
+        announceSelf()
     }
 
     /// Broadcasts that this node is leaving.
@@ -151,7 +151,7 @@ extension GossipMachine {
             record.state = .left
             table.update(0, to: record, now: time)
             isViewStale = true
-            announce(isForced: true)
+            announceSelf(isForced: true)
         }
         lifecycle = .left
     }

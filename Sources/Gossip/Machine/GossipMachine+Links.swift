@@ -4,7 +4,7 @@
 /// while state transfers and many updates are lost. So each member is periodically checked with a small packet, a
 /// full-size packet and a TCP connection.
 extension GossipMachine {
-    private static let checksMax = 4
+    private static let maxChecks = 4
     /// A new member is not checked before this time has passed, so that it can finish starting.
     private static let settlingTime = Duration.seconds(3)
     /// A failed check is repeated after this time.
@@ -23,13 +23,13 @@ extension GossipMachine {
         clearLinkFailures()
         // After a failure all members are checked soon, to find out whether one is affected or all.
         let isDue =
-            time - (links.checkedAt ?? startedAt) >= settings.linkInterval
+            time - (links.checkedAt ?? startedAt) >= settings.linkCheckInterval
             || table.live.contains { table.entries[$0].link.isFailing }
-        guard isDue, nameConflict == nil, links.checks.count < Self.checksMax else { return }
+        guard isDue, nameConflict == nil, links.checks.count < Self.maxChecks else { return }
         let due = table.live.filter { slot in
             let entry = table.entries[slot]
             return entry.state == .alive && entry.link.dueAt <= time && time - entry.since >= Self.settlingTime
-                && !links.checks.contains { $0.slot == slot }
+                && !links.checks.contains { $0.memberSlot == slot }
         }
         if let slot = due.min(by: { table.entries[$0].link.dueAt < table.entries[$1].link.dueAt }) {
             checkLink(to: slot)
@@ -39,22 +39,29 @@ extension GossipMachine {
     private mutating func checkLink(to slot: Int) {
         let entry = table.entries[slot]
         links.checkedAt = time
-        table.entries[slot].link.dueAt = time + settings.linkInterval * 2
-        let isReachable = table.versions.canReach(entry.address)
-        recordResult(.otherVersion, of: slot, passes: isReachable)
-        guard isReachable else { return report(.otherVersion, of: slot) }
-        let full = sendLinkPing(to: slot, at: entry.address, size: settings.payloadMax)
-        var check = LinkCheck(slot: slot, epoch: entry.identity.epoch, startedAt: time, fullSequence: full)
-        if entry.link.isFailing(.fullPackets) { check.smallSequence = sendLinkPing(to: slot, at: entry.address) }
-        check.exchange = openStreamProbe(.link, of: entry.record(now: time), target: entry.target, at: entry.address)
+        table.entries[slot].link.dueAt = time + settings.linkCheckInterval * 2
+        let isReachable = table.ipVersions.canReach(entry.address)
+        recordResult(.ipVersionMismatch, of: slot, passes: isReachable)
+        guard isReachable else { return reportLinkFailure(.ipVersionMismatch, of: slot) }
+        let full = sendLinkPing(to: slot, at: entry.address, size: settings.maxPayload)
+        var check = LinkCheck(memberSlot: slot, epoch: entry.identity.epoch, startedAt: time, fullPingSequence: full)
+        if entry.link.isFailing(.largePacketsLost) {
+            check.smallPingSequence = sendLinkPing(to: slot, at: entry.address)
+        }
+        check.exchangeID = startTCPProbe(
+            .linkCheck,
+            of: entry.record(now: time),
+            target: entry.pingTarget,
+            at: entry.address
+        )
         links.checks.append(check)
     }
 
     /// Sends a ping that checks a link or address, outside failure detection, and returns its sequence number.
     mutating func sendLinkPing(to slot: Int, at address: PeerAddress, size: Int = 0) -> UInt64 {
         let sequence = nextSequence()
-        var writer = PayloadWriter(limit: settings.payloadMax)
-        writer.ping(Ping(sequence: sequence, target: table.entries[slot].target))
+        var writer = PayloadWriter(limit: settings.maxPayload)
+        writer.ping(Ping(sequence: sequence, target: table.entries[slot].pingTarget))
         writer.pad(to: size)
         send(writer, to: address)
         return sequence
@@ -69,28 +76,28 @@ extension GossipMachine {
             return true
         }
         let index = links.checks.firstIndex {
-            $0.slot == slot && ($0.fullSequence == sequence || $0.smallSequence == sequence)
+            $0.memberSlot == slot && ($0.fullPingSequence == sequence || $0.smallPingSequence == sequence)
         }
         guard let index else { return false }
-        links.checks[index].acked.insert(sequence)
+        links.checks[index].ackedSequences.insert(sequence)
         return true
     }
 
     /// Records the result of a link check's TCP probe.
-    mutating func endLinkStream(_ id: UInt64, isAnswered: Bool) {
-        guard let index = links.checks.firstIndex(where: { $0.exchange == id }) else { return }
-        links.checks[index].exchange = nil
-        links.checks[index].isTCPAcked = isAnswered
+    mutating func finishLinkTCPProbe(_ id: UInt64, didRespond: Bool) {
+        guard let index = links.checks.firstIndex(where: { $0.exchangeID == id }) else { return }
+        links.checks[index].exchangeID = nil
+        links.checks[index].isTCPAcked = didRespond
     }
 
     private mutating func evaluate(_ check: LinkCheck) {
-        let entry = table.entries[check.slot]
+        let entry = table.entries[check.memberSlot]
         guard entry.isLive, entry.identity.epoch == check.epoch else { return }
         // Not even a small packet was acknowledged: the member may be dead, or not reachable at this address.
-        if !check.isFullAcked, check.isSmallAcked == false { return tryOtherAddresses(of: check.slot) }
-        evaluate(.fullPackets, of: check.slot, passes: check.isFullAcked)
+        if !check.isFullAcked, check.isSmallAcked == false { return tryOtherAddresses(of: check.memberSlot) }
+        evaluate(.largePacketsLost, of: check.memberSlot, passes: check.isFullAcked)
         guard check.isFullAcked || check.isSmallAcked == true, let passes = check.isTCPAcked else { return }
-        evaluate(.streams, of: check.slot, passes: passes)
+        evaluate(.tcpBlocked, of: check.memberSlot, passes: passes)
     }
 
     private mutating func evaluate(_ failure: LinkFailure, of slot: Int, passes: Bool) {
@@ -100,7 +107,7 @@ extension GossipMachine {
             table.entries[slot].link.dueAt = time + Self.retryInterval
             return
         }
-        report(failure, of: slot)
+        reportLinkFailure(failure, of: slot)
     }
 
     private mutating func recordResult(_ failure: LinkFailure, of slot: Int, passes: Bool) {
@@ -110,21 +117,21 @@ extension GossipMachine {
     }
 
     /// Logs a link failure once per outage, and notifies the member, which may be causing it unknowingly.
-    private mutating func report(_ failure: LinkFailure, of slot: Int) {
+    private mutating func reportLinkFailure(_ failure: LinkFailure, of slot: Int) {
         // A failure that affects all members is probably caused by this node.
         let isEverywhere =
             table.live.count > 1 && table.live.allSatisfy { table.entries[$0].link.isFailing(failure) }
-        if failure == .streams, !isEverywhere { sendTCPBlocked(slot) }
-        guard links.reported[failure] == nil else { return }
+        if failure == .tcpBlocked, !isEverywhere { sendTCPBlocked(slot) }
+        guard links.loggedFailures[failure] == nil else { return }
         let identity = table.entries[slot].identity
-        links.reported[failure] = identity
+        links.loggedFailures[failure] = identity
         log(.blocked(failure, with: identity, isEverywhere: isEverywhere))
     }
 
     private mutating func clearLinkFailures() {
-        for (failure, identity) in links.reported
+        for (failure, identity) in links.loggedFailures
         where !table.live.contains(where: { table.entries[$0].link.isBlocked(failure) }) {
-            links.reported[failure] = nil
+            links.loggedFailures[failure] = nil
             if case .live = table.status(of: identity) { log(.unblocked(failure, with: identity)) }
         }
     }
@@ -136,7 +143,7 @@ extension GossipMachine {
         record.accuser = 0
         record.alternateAddresses = record.alternateAddresses ?? []
         record.isTCPBlocked = true
-        var writer = PayloadWriter(limit: settings.payloadMax)
+        var writer = PayloadWriter(limit: settings.maxPayload)
         writer.member(record)
         send(writer, to: table.entries[slot].address)
     }

@@ -2,13 +2,13 @@ import Base
 
 extension GossipMachine {
     /// Health reports that were not repeated for this many refresh periods are dropped.
-    private static let healthReportPeriods = 10
+    private static let healthReportTTLPeriods = 10
 
     /// For this many refresh periods, a directly received health report takes precedence over forwarded ones.
-    private static let trustPeriods = 3
+    private static let directReportPriorityPeriods = 3
 
     /// How long a health report stays valid without a refresh.
-    var healthReportTTL: Duration { settings.refreshPeriod * Self.healthReportPeriods }
+    var healthReportTTL: Duration { settings.refreshPeriod * Self.healthReportTTLPeriods }
 
     /// Updates and sends this node's load.
     mutating func setLocal(_ report: LoadReport) {
@@ -20,9 +20,9 @@ extension GossipMachine {
     ///
     /// They go out with the next load report, or immediately if none was sent recently.
     mutating func setLocal(_ healthReports: [HealthReport]) {
-        if healthReports.count > settings.healthReportsMax { log(.limitReached("opinions")) }
-        localLoad.update(healthReports, now: time, max: settings.healthReportsMax)
-        if time - (localLoad.tickedAt ?? .zero) > settings.refreshPeriod { sendLoad() }
+        if healthReports.count > settings.maxHealthReports { log(.limitReached("opinions")) }
+        localLoad.update(healthReports, now: time, max: settings.maxHealthReports)
+        if time - (localLoad.lastTickAt ?? .zero) > settings.refreshPeriod { sendLoad() }
     }
 
     /// Starts a tick.
@@ -42,7 +42,7 @@ extension GossipMachine {
     /// Sends this node's load and health reports, straight to everybody or through relays.
     private mutating func sendLoad() {
         guard lifecycle == .running, nameConflict == nil else { return }
-        if table.live.count + 1 > settings.meshMax {
+        if table.live.count + 1 > settings.maxMesh {
             sendLoadThroughRelays()
         } else if !table.live.isEmpty {
             sendLoadToAll()
@@ -51,12 +51,12 @@ extension GossipMachine {
     }
 
     private mutating func sendLoadToAll() {
-        let echoes = takeRebroadcasts()
-        let parts = tick(limit: settings.payloadMax - 1 - echoes.count, wantsRelay: false)
+        let rebroadcastBytes = takeRebroadcasts()
+        let parts = tick(limit: settings.maxPayload - 1 - rebroadcastBytes.count, wantsRelay: false)
         let relays = relaysForPartitioned(tick: localLoad.sequence)
         for (index, part) in parts.enumerated() {
-            var writer = PayloadWriter(limit: settings.payloadMax)
-            if index == 0 { _ = writer.append(message: echoes) }
+            var writer = PayloadWriter(limit: settings.maxPayload)
+            if index == 0 { _ = writer.append(message: rebroadcastBytes) }
             let beginning = writer
             writer.load(part)
             for slot in table.live where !relays.contains(slot) {
@@ -72,15 +72,15 @@ extension GossipMachine {
 
     private mutating func sendLoadThroughRelays() {
         relayPlan.update(table)
-        let envelope = local.name.utf8.count + 24
-        let parts = tick(limit: settings.payloadMax - envelope, wantsRelay: true)
+        let envelope = localIdentity.name.utf8.count + 24
+        let parts = tick(limit: settings.maxPayload - envelope, wantsRelay: true)
         let relays = relayPlan.relays(tick: localLoad.sequence)
         for part in parts {
-            var writer = PayloadWriter(limit: settings.payloadMax)
+            var writer = PayloadWriter(limit: settings.maxPayload)
             writer.load(part)
             for slot in relays {
                 if slot == 0 {
-                    keepForSegment(writer.bytes)
+                    queueForRelay(writer.bytes)
                 } else {
                     send(writer, to: table.entries[slot].address)
                 }
@@ -88,17 +88,17 @@ extension GossipMachine {
         }
     }
 
-    private mutating func keepForSegment(_ payload: [UInt8]) {
+    private mutating func queueForRelay(_ payload: [UInt8]) {
         guard var reader = PayloadReader(payload), reader.next() != nil else { return }
-        _ = relayBatch.add(reader.body, of: local)
+        _ = relayBatch.add(reader.body, of: localIdentity)
     }
 
     /// Forwards queued load reports to this node's segment, or to all members in a full mesh.
     private mutating func forwardRelayedLoad() {
-        let payloads = relayBatch.take(limit: settings.payloadMax)
+        let payloads = relayBatch.takePayloads(limit: settings.maxPayload)
         guard !payloads.isEmpty else { return }
         relayPlan.update(table)
-        let receivers = table.live.count + 1 > settings.meshMax ? relayPlan.neighbours : table.live
+        let receivers = table.live.count + 1 > settings.maxMesh ? relayPlan.neighbours : table.live
         for payload in payloads {
             for slot in receivers {
                 effects.append(.send(payload: payload, to: table.entries[slot].address))
@@ -112,7 +112,7 @@ extension GossipMachine {
         var bytes: [UInt8] = []
         let common = table.commonProtocol
         for echo in rebroadcasts where echo.protocolNumber <= common {
-            if bytes.count + echo.message.count <= settings.payloadMax / 2 { bytes += echo.message }
+            if bytes.count + echo.message.count <= settings.maxPayload / 2 { bytes += echo.message }
         }
         rebroadcasts = []
         return bytes
@@ -141,7 +141,7 @@ extension GossipMachine {
         _ = table.entries[slot].healthReports.receive(
             part.healthReports,
             now: time,
-            max: settings.healthReportsMax,
+            max: settings.maxHealthReports,
             after: nil
         )
         effects.append(.healthReports(from: identity, part.healthReports))
@@ -161,8 +161,8 @@ extension GossipMachine {
         let newer = table.entries[slot].healthReports.receive(
             healthReports,
             now: time,
-            max: settings.healthReportsMax,
-            after: settings.refreshPeriod * Self.trustPeriods
+            max: settings.maxHealthReports,
+            after: settings.refreshPeriod * Self.directReportPriorityPeriods
         )
         if !newer.isEmpty { effects.append(.healthReports(from: owner, newer)) }
     }

@@ -14,13 +14,13 @@ extension GossipMachine {
     mutating func handleLocalRecord(_ record: MemberRecord) {
         guard lifecycle != .left else { return }
         if nameConflict != nil { return updateNameHolder(record) }
-        guard record.identity.epoch >= local.epoch else { return }
-        if record.identity.epoch > local.epoch { return loseName(to: record) }
+        guard record.identity.epoch >= localIdentity.epoch else { return }
+        if record.identity.epoch > localIdentity.epoch { return loseName(to: record) }
         let incarnation = table.entries[0].incarnation
         // A record of this node with its present incarnation or a later one would have its present address. So this record
         // is about another node, which started in the same millisecond.
         if record.state == .alive, record.incarnation >= incarnation,
-            !record.address.isSameEndpoint(as: table.entries[0].advertised)
+            !record.address.isSameEndpoint(as: table.entries[0].advertisedAddress)
         {
             return effects.append(.nameConflict(by: record.identity, at: record.address))
         }
@@ -41,7 +41,7 @@ extension GossipMachine {
         table.update(0, to: record, now: time)
         isViewStale = true
         rebroadcasts = []
-        spread(0)
+        enqueueUpdate(0)
         if isFree {
             effects.append(.staleEpoch(by: record.identity))
         } else {
@@ -59,11 +59,11 @@ extension GossipMachine {
         }
         table.update(0, to: record, now: time)
         isViewStale = true
-        releaseName()
+        reclaimNameIfFree()
     }
 
     /// Reports that the name is free once the node that had it has left, or has been dead for a while.
-    mutating func releaseName() {
+    mutating func reclaimNameIfFree() {
         guard let nameConflict, !nameConflict.isRestartRequested else { return }
         let holder = table.entries[0]
         guard holder.state == .left || holder.state == .dead && time - holder.since >= Self.nameReclaimDelay else {
@@ -76,22 +76,23 @@ extension GossipMachine {
     /// Handles a packet sent under this node's name, either by itself through a seed address or by a conflicting node.
     mutating func receiveFromSameName(_ payload: [UInt8], sender: MemberIdentity, source: PeerAddress) {
         guard lifecycle == .running, var reader = PayloadReader(payload) else { return }
-        if sender == local {
+        if sender == localIdentity {
             while let kind = reader.next() {
                 guard kind == MessageKind.ping.rawValue, let ping = reader.ping(), let seedPing else { continue }
                 if ping.sequence == seedPing.sequence { seeds.record(seedPing.address, isLocal: true) }
             }
             return
         }
-        if sender.epoch < local.epoch, nameConflict == nil {
-            guard introductions.allow(at: time) else { return }
-            var writer = PayloadWriter(limit: min(settings.payloadMax, payload.count))
+        if sender.epoch < localIdentity.epoch, nameConflict == nil {
+            guard introductionLimiter.allow(at: time) else { return }
+            var writer = PayloadWriter(limit: min(settings.maxPayload, payload.count))
             writer.member(localRecord)
             return send(writer, to: source)
         }
         var isRecordMissing = nameConflict == nil
         while let kind = reader.next() {
-            guard kind == MessageKind.member.rawValue, let head = reader.memberHead(), head.identity.name == local.name,
+            guard kind == MessageKind.member.rawValue, let head = reader.memberHead(),
+                head.identity.name == localIdentity.name,
                 let record = reader.member(after: head)
             else { continue }
             isRecordMissing = false

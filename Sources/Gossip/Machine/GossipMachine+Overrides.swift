@@ -2,18 +2,18 @@ extension GossipMachine {
     /// The most overrides from one state transfer that are gossiped.
     ///
     /// The rest propagate through digest comparison.
-    static let mergedUpdatesMax = 32
+    static let maxMergedUpdates = 32
 
     /// Applies an override that an operator set on this node.
     mutating func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64?) {
         guard lifecycle != .left else { return }
         guard hasValidNames(subject) else { return log(.limitReached("length of a name")) }
-        let time = clock.next(wall: wall, after: overrides[subject]?.time)
+        let time = clock.next(wall: wallMilliseconds, after: overrides[subject]?.time)
         let backendOverride = BackendOverride(
             subject: subject,
             value: value,
             time: time,
-            origin: local.name,
+            origin: localIdentity.name,
             expiry: expiry
         )
         guard store(backendOverride, isRestored: false) else { return }
@@ -31,7 +31,7 @@ extension GossipMachine {
     }
 
     private func hasValidNames(_ subject: BackendOverride.Subject) -> Bool {
-        subject.pool.utf8.count <= settings.nameMax && subject.backend.utf8.count <= settings.nameMax
+        subject.pool.utf8.count <= settings.maxName && subject.backend.utf8.count <= settings.maxName
     }
 
     /// Stores a received or restored override.
@@ -40,7 +40,7 @@ extension GossipMachine {
     @discardableResult
     mutating func receive(_ backendOverride: BackendOverride?, isRestored: Bool = false) -> Bool {
         guard let backendOverride else { return false }
-        if !clock.observe(backendOverride.time, wall: wall), !isRestored {
+        if !clock.observe(backendOverride.time, wall: wallMilliseconds), !isRestored {
             log(.limitReached("clock of \(backendOverride.origin) far ahead"))
         }
         // An override that comes from this node's file need not be saved again.
@@ -52,20 +52,20 @@ extension GossipMachine {
     ///
     /// Returns whether it became the current one for its subject.
     private mutating func store(_ backendOverride: BackendOverride, isRestored: Bool) -> Bool {
-        let outcome = overrides.store(backendOverride, wall: wall, isRestored: isRestored)
+        let outcome = overrides.store(backendOverride, wall: wallMilliseconds, isRestored: isRestored)
         if outcome == .rejected { log(.limitReached(backendOverride.kind.rawValue)) }
         guard outcome == .stored else { return false }
-        spread(backendOverride)
+        enqueueUpdate(backendOverride)
         return true
     }
 
     /// Queues an override for gossip.
     ///
     /// During a merge it is only recorded in ``MergedChanges``.
-    mutating func spread(_ backendOverride: BackendOverride) {
+    mutating func enqueueUpdate(_ backendOverride: BackendOverride) {
         guard lifecycle == .running else { return }
-        if merged != nil {
-            merged?.overrides.append(backendOverride)
+        if mergedChanges != nil {
+            mergedChanges?.overrides.append(backendOverride)
             return
         }
         updates.add(
@@ -78,21 +78,21 @@ extension GossipMachine {
 
     /// Requeues a random sample of overrides, which is how they reach members that are unreachable over TCP.
     mutating func requeueOverrides() {
-        for backendOverride in overrides.all.shuffled(using: &random).prefix(Self.mergedUpdatesMax) {
-            spread(backendOverride)
+        for backendOverride in overrides.all.shuffled(using: &random).prefix(Self.maxMergedUpdates) {
+            enqueueUpdate(backendOverride)
         }
     }
 
     /// Publishes the active overrides and persists the store, if they changed.
     mutating func publishOverrides() {
-        if let changed = overrides.takeActive(wall: wall) {
+        if let changed = overrides.takeActive(wall: wallMilliseconds) {
             activeOverrides = changed
             isViewStale = true
         }
-        if let changed = overrides.takeUnsaved() { effects.append(.persist(changed)) }
+        if let changed = overrides.takeUnsaved() { effects.append(.persistOverrides(changed)) }
     }
 
     private func encoded(_ backendOverride: BackendOverride) -> [UInt8] {
-        Self.encoded { [wall] in $0.backendOverride(backendOverride, wall: wall) }
+        Self.encoded { [wallMilliseconds] in $0.backendOverride(backendOverride, wall: wallMilliseconds) }
     }
 }

@@ -9,7 +9,7 @@ extension GossipMachine {
         var ping: Ping?
         var isDigestWanted = false
         var isMalformed = false
-        var hasLocalRecord = false
+        var hasSenderRecord = false
     }
 
     /// The maximum encoded size of a ping addressed to any node.
@@ -19,7 +19,9 @@ extension GossipMachine {
     mutating func receive(_ payload: [UInt8], from sender: MemberIdentity, source: PeerAddress) {
         guard lifecycle != .idle else { return }
         if lifecycle == .left { return announceLeave(again: sender) }
-        guard sender.name != local.name else { return receiveFromSameName(payload, sender: sender, source: source) }
+        guard sender.name != localIdentity.name else {
+            return receiveFromSameName(payload, sender: sender, source: source)
+        }
         guard var reader = PayloadReader(payload) else { return log(.malformed(sender: sender)) }
         recordPacket(of: sender)
         var packet = Packet(sender: sender, source: source, size: payload.count)
@@ -34,8 +36,8 @@ extension GossipMachine {
     /// Records that a packet came from a member, which shows that it is alive.
     private mutating func recordPacket(of sender: MemberIdentity) {
         guard case .live(let slot) = table.status(of: sender) else { return }
-        table.entries[slot].lastHeard = time
-        table.entries[slot].lastPacket = time
+        table.entries[slot].lastSeenAt = time
+        table.entries[slot].lastPacketAt = time
     }
 
     private mutating func read(_ kind: MessageKind, _ reader: inout PayloadReader, _ packet: inout Packet) {
@@ -59,8 +61,8 @@ extension GossipMachine {
                 isRead = false
             }
         case .member: isRead = readMember(&reader, &packet)
-        case .override: isRead = receive(reader.backendOverride(.override, wall: wall))
-        case .addition: isRead = receive(reader.backendOverride(.addition, wall: wall))
+        case .override: isRead = receive(reader.backendOverride(.override, wall: wallMilliseconds))
+        case .addition: isRead = receive(reader.backendOverride(.addition, wall: wallMilliseconds))
         case .load, .relayedLoad: isRead = readLoad(kind, &reader, packet.sender)
         case .digest:
             if let (digest, isResponse) = reader.digest() {
@@ -78,14 +80,14 @@ extension GossipMachine {
     }
 
     private mutating func receiveResponse(_ kind: MessageKind, _ sequence: UInt64, _ packet: Packet) {
-        if kind == .ack, paths.check?.handleAck(sequence, of: packet.sender) == true { return }
+        if kind == .ack, connectivity.check?.handleAck(sequence, of: packet.sender) == true { return }
         guard case .live(let slot) = table.status(of: packet.sender) else { return }
         if kind == .ack { receiveAck(sequence: sequence, from: slot) } else { receiveNack(sequence: sequence) }
     }
 
     private mutating func readMember(_ reader: inout PayloadReader, _ packet: inout Packet) -> Bool {
         guard let head = reader.memberHead() else { return false }
-        if head.identity == packet.sender { packet.hasLocalRecord = true }
+        if head.identity == packet.sender { packet.hasSenderRecord = true }
         guard isRelevant(head, from: packet.sender) else { return true }
         guard var record = reader.member(after: head) else { return false }
         if record.identity == packet.sender, record.address.isSameEndpoint(as: packet.source) {
@@ -110,7 +112,7 @@ extension GossipMachine {
         guard let part = reader.load() else { return false }
         guard case .live(let slot) = table.status(of: origin), slot > 0 else { return true }
         if kind == .load {
-            table.entries[slot].lastLoad = time
+            table.entries[slot].lastLoadReportAt = time
             if part.wantsRelay, nameConflict == nil, !relayBatch.add(reader.body, of: origin) {
                 log(.limitReached("relayed load"))
             }
@@ -129,23 +131,24 @@ extension GossipMachine {
         var live: Int?
         var isUnknownSender = false
         switch table.status(of: packet.sender) {
-        case .unknown, .newer:
+        case .unknown, .newerEpoch:
             if packet.ping == nil { return introduce(to: packet.source, size: packet.size) }
-            isUnknownSender = !packet.hasLocalRecord
+            isUnknownSender = !packet.hasSenderRecord
         case .live(let slot):
             live = slot
             isKnownAddress = table.entries[slot].hasAddress(packet.source)
             if table.entries[slot].state == .suspect { accusedSlot = slot }
-        case .gone(let slot), .outdated(let slot):
+        case .gone(let slot), .olderEpoch(let slot):
             isKnownAddress = table.entries[slot].hasAddress(packet.source)
             accusedSlot = slot
         }
         var writer = PayloadWriter(
-            limit: isKnownAddress ? settings.payloadMax : min(settings.payloadMax, packet.size)
+            limit: isKnownAddress ? settings.maxPayload : min(settings.maxPayload, packet.size)
         )
         var wantsRecord = false
         if let ping = packet.ping {
-            let isMine = ping.target == .anyone || ping.target == Ping.Target(nameHash: localHash, epoch: local.epoch)
+            let isMine =
+                ping.target == .anyone || ping.target == Ping.Target(nameHash: localHash, epoch: localIdentity.epoch)
             if isMine { writer.response(.ack, sequence: ping.sequence) }
             wantsRecord = ping.wantsRecord || !isMine
         }
@@ -153,9 +156,9 @@ extension GossipMachine {
             writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
         }
         if wantsRecord || isUnknownSender, nameConflict == nil { writer.member(localRecord) }
-        if let accusedSlot, table.entries[accusedSlot].nextAccusation <= time {
+        if let accusedSlot, table.entries[accusedSlot].nextAccusationAt <= time {
             if writer.member(table.entries[accusedSlot].record(now: time)) {
-                table.entries[accusedSlot].nextAccusation = time + settings.probePeriod
+                table.entries[accusedSlot].nextAccusationAt = time + settings.probePeriod
             }
         }
         if packet.isDigestWanted { writer.digest(digest(for: live), isResponse: true) }
@@ -166,22 +169,22 @@ extension GossipMachine {
 
     /// Exchanges records with an unknown sender, using a packet no larger than `size`, the size of the sender's.
     mutating func introduce(to source: PeerAddress, size: Int) {
-        guard introductions.allow(at: time) else { return }
-        var writer = PayloadWriter(limit: min(size, settings.payloadMax))
+        guard introductionLimiter.allow(at: time) else { return }
+        var writer = PayloadWriter(limit: min(size, settings.maxPayload))
         writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
         guard writer.bytes.count <= size else { return }
         if nameConflict == nil { writer.member(localRecord) }
-        writer.pad(to: min(size, settings.payloadMax))
+        writer.pad(to: min(size, settings.maxPayload))
         send(writer, to: source)
     }
 
     /// Repeats the leave announcement to a member that still sends packets to this node.
     private mutating func announceLeave(again sender: MemberIdentity) {
         guard nameConflict == nil, case .live(let slot) = table.status(of: sender),
-            table.entries[slot].nextAccusation <= time
+            table.entries[slot].nextAccusationAt <= time
         else { return }
-        table.entries[slot].nextAccusation = time + settings.probePeriod
-        var writer = PayloadWriter(limit: settings.payloadMax)
+        table.entries[slot].nextAccusationAt = time + settings.probePeriod
+        var writer = PayloadWriter(limit: settings.maxPayload)
         writer.member(localRecord)
         send(writer, to: table.entries[slot].address)
     }

@@ -4,41 +4,41 @@
 /// members must relay it. Otherwise the two sides would miss each other's requests and exceed shared limits.
 extension GossipMachine {
     /// A member counts as partitioned after this long without a direct load report.
-    private static let silence = Duration.seconds(3)
+    private static let partitionTimeout = Duration.seconds(3)
     /// How long a partition lasts before it is logged.
     private static let warningDelay = Duration.seconds(10)
     /// The maximum number of members that relay this node's load per tick.
-    private static let relaysMax = 2
+    private static let maxRelays = 2
 
-    private func isPartitioned(_ slot: Int, for silence: Duration) -> Bool {
+    private func isPartitioned(_ slot: Int, for partitionTimeout: Duration) -> Bool {
         let entry = table.entries[slot]
-        return entry.state == .alive && time - entry.since >= silence
-            && entry.lastLoad.map { time - $0 >= silence } ?? true
+        return entry.state == .alive && time - entry.since >= partitionTimeout
+            && entry.lastLoadReportAt.map { time - $0 >= partitionTimeout } ?? true
     }
 
     /// The members that relay this node's load, rotating each tick.
     ///
     /// Empty when there is no partition.
     func relaysForPartitioned(tick: UInt64) -> [Int] {
-        let reached = table.live.filter { !isPartitioned($0, for: Self.silence) }
+        let reached = table.live.filter { !isPartitioned($0, for: Self.partitionTimeout) }
         guard !reached.isEmpty, reached.count < table.live.count else { return [] }
         let first = Int(truncatingIfNeeded: tick % UInt64(reached.count))
-        return (0..<min(Self.relaysMax, reached.count)).map { reached[(first + $0) % reached.count] }
+        return (0..<min(Self.maxRelays, reached.count)).map { reached[(first + $0) % reached.count] }
     }
 
     /// Logs members that are partitioned from this node, once per outage.
-    mutating func checkPartitioned() {
+    mutating func checkPartitions() {
         let partitioned = table.live.filter {
             isPartitioned($0, for: Self.warningDelay) && !table.entries[$0].isTCPOnly
         }
         // Other checks report a completely isolated node.
         guard partitioned.count < table.live.count else { return }
         let identities = Set(partitioned.map { table.entries[$0].identity })
-        for identity in identities.subtracting(links.partitioned).sorted() { log(.linkDown(from: identity)) }
-        for identity in links.partitioned.subtracting(identities).sorted() {
+        for identity in identities.subtracting(links.partitionedMembers).sorted() { log(.linkDown(from: identity)) }
+        for identity in links.partitionedMembers.subtracting(identities).sorted() {
             if case .live = table.status(of: identity) { log(.linkRestored(with: identity)) }
         }
-        if identities != links.partitioned { isViewStale = true }
-        links.partitioned = identities
+        if identities != links.partitionedMembers { isViewStale = true }
+        links.partitionedMembers = identities
     }
 }

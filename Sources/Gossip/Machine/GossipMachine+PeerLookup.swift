@@ -3,38 +3,42 @@ extension GossipMachine {
     /// Starts a lookup through peers.
     mutating func resolveThroughPeers(_ question: PeerLookupResult.Question) {
         guard lifecycle == .running, nameConflict == nil else { return effects.append(.resolved(question, nil)) }
-        names.add(question, now: time)
+        peerResolver.add(question, now: time)
     }
 
     /// Emits completed lookups and sends the queries that are due.
     mutating func advanceLookups() {
-        for (question, list) in names.takeResolved() { effects.append(.resolved(question, list)) }
-        let questions = names.questions
+        for (question, lookUp) in peerResolver.takeResolved() { effects.append(.resolved(question, lookUp)) }
+        let questions = peerResolver.questions
         guard !questions.isEmpty else { return }
         let members = table.live.filter { slot in
-            supportedProtocol(by: slot) >= GossipProtocol.names && names.canQuery(table.entries[slot].nameHash)
+            supportedProtocol(by: slot) >= GossipProtocol.peerLookups
+                && peerResolver.canQuery(table.entries[slot].nameHash)
         }
-        var writer = PayloadWriter(limit: settings.transferMax)
+        var writer = PayloadWriter(limit: settings.maxTransfer)
         for question in questions { writer.nameRequest(question) }
         writer.member(localRecord)
         for slot in members.shuffled(using: &random).prefix(PeerResolver.concurrentMembers) {
             let (member, address) = (table.entries[slot].nameHash, table.entries[slot].address)
-            let purpose = PendingExchanges.Purpose.names(member, search: names.searchID)
+            let purpose = PendingExchanges.Purpose.peerLookup(member, search: peerResolver.searchID)
             guard openExchange(purpose, to: address, request: writer.bytes) != nil else { break }
-            names.markQueried(member, now: time)
+            peerResolver.markQueried(member, now: time)
         }
-        guard names.dueAt == nil else { return }
-        for question in names.giveUp(now: time) { effects.append(.resolved(question, nil)) }
+        guard peerResolver.dueAt == nil else { return }
+        for question in peerResolver.abandonSearch(now: time) { effects.append(.resolved(question, nil)) }
     }
 
     /// Responds to a peer's lookups with the results that this node has.
-    func respond(_ questions: [PeerLookupResult.Question], by list: (PeerLookupResult.Question) -> PeerLookupResult?)
+    func lookupResponse(
+        _ questions: [PeerLookupResult.Question],
+        by lookUp: (PeerLookupResult.Question) -> PeerLookupResult?
+    )
         -> [UInt8]
     {
-        var writer = PayloadWriter(limit: settings.transferMax)
+        var writer = PayloadWriter(limit: settings.maxTransfer)
         writer.member(localRecord)
         for question in questions {
-            if let known = list(question) { writer.nameResponse(known, to: question) }
+            if let known = lookUp(question) { writer.nameResponse(known, to: question) }
         }
         return writer.bytes
     }

@@ -1,34 +1,34 @@
 extension GossipMachine {
-    private static let probesMax = 16
-    private static let silentProbesMax = 3
-    private static let relayedMax = 64
+    private static let maxProbes = 16
+    private static let maxPriorityProbes = 3
+    private static let maxRelayedProbes = 64
     /// For how long after its last load report a silent member is probed ahead of the rotation.
-    private static let silenceMax = Duration.seconds(5)
+    private static let priorityProbeWindow = Duration.seconds(5)
 
     /// The current ack timeout, scaled by the local health multiplier.
-    private mutating func probeTimeout() -> Duration { roundTrips.timeout() * localHealth.multiplier }
+    private mutating func probeTimeout() -> Duration { rttEstimator.timeout() * localHealth.multiplier }
 
     /// Probes the next member in the rotation that was silent for a probe period, plus members whose load reports
     /// stopped.
     mutating func probeNext() {
-        timers.probe = time + settings.probePeriod * localHealth.multiplier
+        timers.nextProbeAt = time + settings.probePeriod * localHealth.multiplier
         let fresh = time - settings.probePeriod
-        let probed = probes.map(\.slot)
-        let slot = order.next(in: table, using: &random) { entry in
+        let probed = probes.map(\.memberSlot)
+        let slot = probeOrder.next(in: table, using: &random) { entry in
             // Only UDP packets count: a response over TCP does not show that UDP works.
-            !entry.isHeardByPacket(since: fresh) || entry.isTCPOnly
+            !entry.wasSeenOverUDP(since: fresh) || entry.isTCPOnly
         }
         if let slot {
             if !probed.contains(slot) { startProbe(slot) }
         } else if !table.live.isEmpty {
-            localHealth.succeed()
+            localHealth.recordSuccess()
             // This node hears all members, so it is healthy and need not prolong its probe period.
-            timers.probe = time + settings.probePeriod
+            timers.nextProbeAt = time + settings.probePeriod
         }
         var started = 0
-        for slot in table.live where started < Self.silentProbesMax {
-            guard let lastLoad = table.entries[slot].lastLoad, time - lastLoad < Self.silenceMax,
-                !table.entries[slot].isHeardByPacket(since: fresh), !probes.contains(where: { $0.slot == slot })
+        for slot in table.live where started < Self.maxPriorityProbes {
+            guard let lastLoad = table.entries[slot].lastLoadReportAt, time - lastLoad < Self.priorityProbeWindow,
+                !table.entries[slot].wasSeenOverUDP(since: fresh), !probes.contains(where: { $0.memberSlot == slot })
             else { continue }
             startProbe(slot)
             started += 1
@@ -36,10 +36,10 @@ extension GossipMachine {
     }
 
     mutating func startProbe(_ slot: Int) {
-        guard probes.count < Self.probesMax, !probes.contains(where: { $0.slot == slot }) else { return }
+        guard probes.count < Self.maxProbes, !probes.contains(where: { $0.memberSlot == slot }) else { return }
         let entry = table.entries[slot]
         let probe = Probe(
-            slot: slot,
+            memberSlot: slot,
             epoch: entry.identity.epoch,
             sequence: nextSequence(),
             sentAt: time,
@@ -53,8 +53,8 @@ extension GossipMachine {
     /// buddy system).
     private mutating func sendPing(sequence: UInt64, to slot: Int) {
         let entry = table.entries[slot]
-        var writer = PayloadWriter(limit: settings.payloadMax)
-        writer.ping(Ping(sequence: sequence, target: entry.target))
+        var writer = PayloadWriter(limit: settings.maxPayload)
+        writer.ping(Ping(sequence: sequence, target: entry.pingTarget))
         if entry.state != .alive { writer.member(entry.record(now: time)) }
         piggybackUpdates(&writer, to: slot)
         send(writer, to: entry.address)
@@ -69,20 +69,22 @@ extension GossipMachine {
                 continue
             }
             let probe = probes[index]
-            let entry = table.entries[probe.slot]
-            if probe.stage == .direct, !entry.isHeardByPacket(since: probe.sentAt) { tryOtherAddresses(of: probe.slot) }
+            let entry = table.entries[probe.memberSlot]
+            if probe.stage == .direct, !entry.wasSeenOverUDP(since: probe.sentAt) {
+                tryOtherAddresses(of: probe.memberSlot)
+            }
             if !entry.isLive || entry.identity.epoch != probe.epoch {
                 probes.remove(at: index)
-            } else if entry.isHeardByPacket(since: probe.sentAt) {
+            } else if entry.wasSeenOverUDP(since: probe.sentAt) {
                 probes.remove(at: index)
-                localHealth.succeed()
+                localHealth.recordSuccess()
             } else if probe.stage == .direct, !entry.isTCPOnly, startIndirectProbe(index) {
                 index += 1
-            } else if probe.stage != .stream, openStreamProbe(index) {
+            } else if probe.stage != .tcp, startTCPProbe(index) {
                 index += 1
             } else {
                 probes.remove(at: index)
-                if entry.isHeard(since: probe.sentAt) { localHealth.succeed() } else { fail(probe) }
+                if entry.wasSeen(since: probe.sentAt) { localHealth.recordSuccess() } else { handleProbeFailure(probe) }
             }
         }
     }
@@ -91,19 +93,19 @@ extension GossipMachine {
     ///
     /// Returns false if none is available.
     private mutating func startIndirectProbe(_ index: Int) -> Bool {
-        let helpers = helpers(except: probes[index].slot)
+        let helpers = pickIndirectProbers(except: probes[index].memberSlot)
         guard !helpers.isEmpty else { return false }
         let wait = probeTimeout() * 2
         probes[index].stage = .indirect
         probes[index].deadline = time + wait
-        probes[index].helpers = helpers.count
+        probes[index].indirectProberCount = helpers.count
         let request = PingRequest(
             sequence: probes[index].sequence,
-            target: table.entries[probes[index].slot].target,
+            target: table.entries[probes[index].memberSlot].pingTarget,
             waitMilliseconds: wait.wholeMilliseconds
         )
         for slot in helpers {
-            var writer = PayloadWriter(limit: settings.payloadMax)
+            var writer = PayloadWriter(limit: settings.maxPayload)
             writer.pingRequest(request)
             piggybackUpdates(&writer, to: slot)
             send(writer, to: table.entries[slot].address)
@@ -111,14 +113,14 @@ extension GossipMachine {
         return true
     }
 
-    private mutating func openStreamProbe(_ index: Int) -> Bool {
-        let slot = probes[index].slot
+    private mutating func startTCPProbe(_ index: Int) -> Bool {
+        let slot = probes[index].memberSlot
         let entry = table.entries[slot]
         let purpose = PendingExchanges.Purpose.probe(slot: slot, epoch: entry.identity.epoch)
-        guard let id = openStreamProbe(purpose, of: entry.record(now: time), target: entry.target, at: entry.address)
+        guard let id = startTCPProbe(purpose, of: entry.record(now: time), target: entry.pingTarget, at: entry.address)
         else { return false }
-        probes[index].stage = .stream
-        probes[index].exchange = id
+        probes[index].stage = .tcp
+        probes[index].exchangeID = id
         // If only TCP reaches the member, there is no other way to probe it, so the exchange gets its whole timeout.
         let wait = entry.isTCPOnly ? settings.exchangeTimeout : max(probeTimeout() * 2, .milliseconds(250))
         probes[index].deadline = time + wait
@@ -128,13 +130,13 @@ extension GossipMachine {
     /// Probes a member over TCP, by default at the address in its record.
     ///
     /// - Returns: The exchange ID, or nil if too many exchanges are in progress.
-    mutating func openStreamProbe(
+    mutating func startTCPProbe(
         _ purpose: PendingExchanges.Purpose,
         of record: MemberRecord,
         target: Ping.Target,
         at address: PeerAddress? = nil
     ) -> UInt64? {
-        var writer = PayloadWriter(limit: settings.transferMax)
+        var writer = PayloadWriter(limit: settings.maxTransfer)
         writer.streamPing(target)
         if record.state != .alive { writer.member(record) }
         if nameConflict == nil { writer.member(localRecord) }
@@ -142,17 +144,17 @@ extension GossipMachine {
     }
 
     /// Suspects a member after the direct, indirect and TCP probes all failed.
-    private mutating func fail(_ probe: Probe) {
-        localHealth.fail(probe.helpers > 0 ? probe.helpers - probe.nacks : 1)
-        let incarnation = table.entries[probe.slot].incarnation
-        accuse(probe.slot, incarnation: incarnation, accuser: localHash)
+    private mutating func handleProbeFailure(_ probe: Probe) {
+        localHealth.recordFailure(probe.indirectProberCount > 0 ? probe.indirectProberCount - probe.nackCount : 1)
+        let incarnation = table.entries[probe.memberSlot].incarnation
+        accuse(probe.memberSlot, incarnation: incarnation, accuser: localHash)
     }
 
     /// Handles the end of a TCP probe.
     ///
     /// `isAlive` is true if the expected member responded.
-    mutating func endStreamProbe(_ id: UInt64, slot: Int, isAlive: Bool) {
-        let index = probes.firstIndex { $0.exchange == id }
+    mutating func finishTCPProbe(_ id: UInt64, slot: Int, isAlive: Bool) {
+        let index = probes.firstIndex { $0.exchangeID == id }
         if isAlive {
             // A node whose name is taken gets no indirect probes from others, so it cannot tell packet loss from a blocked path.
             if !table.entries[slot].isTCPOnly, nameConflict == nil {
@@ -161,7 +163,7 @@ extension GossipMachine {
                 log(.tcpOnly(table.entries[slot].identity))
             }
             if let index { probes.remove(at: index) }
-            localHealth.succeed()
+            localHealth.recordSuccess()
         } else if let index {
             // The stage counts as timed out in the next step.
             probes[index].deadline = time
@@ -173,23 +175,23 @@ extension GossipMachine {
         if handleLinkAck(sequence, of: sender) { return }
         if let index = probes.firstIndex(where: { $0.sequence == sequence }) {
             let probe = probes[index]
-            guard table.entries[probe.slot].identity.epoch == probe.epoch else { return }
-            if sender == probe.slot {
-                roundTrips.record(time - probe.sentAt)
+            guard table.entries[probe.memberSlot].identity.epoch == probe.epoch else { return }
+            if sender == probe.memberSlot {
+                rttEstimator.record(time - probe.sentAt)
                 if table.entries[sender].isTCPOnly {
                     table.entries[sender].isTCPOnly = false
                     isViewStale = true
                 }
-            } else if probe.helpers == 0 {
+            } else if probe.indirectProberCount == 0 {
                 return
             }
             probes.remove(at: index)
-            table.entries[probe.slot].lastHeard = time
-            localHealth.succeed()
+            table.entries[probe.memberSlot].lastSeenAt = time
+            localHealth.recordSuccess()
         } else if let index = relayedProbes.firstIndex(where: { $0.sequence == sequence }) {
-            guard relayedProbes[index].slot == sender else { return }
+            guard relayedProbes[index].memberSlot == sender else { return }
             let relayed = relayedProbes.remove(at: index)
-            var writer = PayloadWriter(limit: settings.payloadMax)
+            var writer = PayloadWriter(limit: settings.maxPayload)
             writer.response(.ack, sequence: relayed.originalSequence)
             if relayed.isAddressKnown { updates.fill(&writer, limit: retransmitLimit) }
             send(writer, to: relayed.requester)
@@ -199,12 +201,12 @@ extension GossipMachine {
     /// Records that an indirect prober got no ack.
     mutating func receiveNack(sequence: UInt64) {
         guard let index = probes.firstIndex(where: { $0.sequence == sequence }) else { return }
-        probes[index].nacks = min(probes[index].helpers, probes[index].nacks + 1)
+        probes[index].nackCount = min(probes[index].indirectProberCount, probes[index].nackCount + 1)
     }
 
     /// Handles an indirect ping request from the member in slot `sender`.
     mutating func receivePingRequest(_ request: PingRequest, of sender: Int, from requester: PeerAddress) {
-        guard relayedProbes.count < Self.relayedMax,
+        guard relayedProbes.count < Self.maxRelayedProbes,
             let slot = table.slot(ofHash: request.target.nameHash), slot > 0,
             table.entries[slot].identity.epoch == request.target.epoch
         else { return }
@@ -213,7 +215,7 @@ extension GossipMachine {
         relayedProbes.append(
             RelayedProbe(
                 sequence: sequence,
-                slot: slot,
+                memberSlot: slot,
                 originalSequence: request.sequence,
                 requester: requester,
                 isAddressKnown: table.entries[sender].hasAddress(requester),
@@ -229,7 +231,7 @@ extension GossipMachine {
         guard !relayedProbes.isEmpty else { return }
         for index in relayedProbes.indices where !relayedProbes[index].isNacked && relayedProbes[index].nackAt <= time {
             relayedProbes[index].isNacked = true
-            var writer = PayloadWriter(limit: settings.payloadMax)
+            var writer = PayloadWriter(limit: settings.maxPayload)
             writer.response(.nack, sequence: relayedProbes[index].originalSequence)
             send(writer, to: relayedProbes[index].requester)
         }

@@ -11,7 +11,7 @@ extension GossipMachine {
     /// Broadcasts a record saying that the member left so long ago that it is about to be purged. Older releases
     /// understand this, and a late state transfer cannot resurrect the member. If it is alive across a partition, it
     /// also receives the record and refutes it.
-    mutating func forget(named name: String) {
+    mutating func forgetMember(named name: String) {
         guard lifecycle == .running, nameConflict == nil, let slot = table.slot(of: name), slot > 0,
             !table.entries[slot].isLive, !isHidden(slot)
         else { return }
@@ -24,8 +24,8 @@ extension GossipMachine {
         record.state = .left
         record.accuser = 0
         record.ageSeconds = hideAfterSeconds
-        change(slot, to: record)
-        spread(slot)
+        updateMember(slot, to: record)
+        enqueueUpdate(slot)
         broadcast(Self.encoded { $0.member(record) }, isForced: true)
     }
 
@@ -44,7 +44,7 @@ extension GossipMachine {
     ///
     /// Nodes purge at slightly different times and could otherwise relearn the member from each other forever. Such
     /// records are therefore ignored in the last ten seconds of the retention period.
-    func isForgottenElsewhere(_ record: MemberRecord) -> Bool {
+    func mayBePurgedByPeers(_ record: MemberRecord) -> Bool {
         !record.state.isLive
             && .seconds(Int64(clamping: record.ageSeconds) + 1) > settings.deadRetention - hiddenPeriod / 6
     }

@@ -11,9 +11,9 @@ extension GossipMachine {
     /// address is wrong or its port is firewalled.
     mutating func checkReachability() {
         let members = table.live.map { table.entries[$0] }
-        let hasRecentLoad = members.contains { $0.lastLoad.map { time - $0 < Self.unreachableAfter } ?? false }
+        let hasRecentLoad = members.contains { $0.lastLoadReportAt.map { time - $0 < Self.unreachableAfter } ?? false }
         let isUnknown = members.contains {
-            $0.lastLoad == nil && ($0.lastPacket == nil || time - $0.since < Self.unreachableAfter)
+            $0.lastLoadReportAt == nil && ($0.lastPacketAt == nil || time - $0.since < Self.unreachableAfter)
         }
         guard nameConflict == nil, !members.isEmpty, !hasRecentLoad, !isUnknown else {
             links.unreachableSince = nil
@@ -22,11 +22,12 @@ extension GossipMachine {
         }
         let since = links.unreachableSince ?? time
         links.unreachableSince = since
-        guard !didLogUnreachable, members.allSatisfy({ $0.lastLoad == nil }) || time - since >= Self.readGracePeriod
+        guard !didLogUnreachable,
+            members.allSatisfy({ $0.lastLoadReportAt == nil }) || time - since >= Self.readGracePeriod
         else {
             return
         }
         didLogUnreachable = true
-        log(.unreachable(at: table.entries[0].advertised))
+        log(.unreachable(at: table.entries[0].advertisedAddress))
     }
 }

@@ -2,7 +2,7 @@
 private struct ReconnectTarget {
     var address: PeerAddress
     /// The member that was there; nil for a seed.
-    var slot: Int?
+    var memberSlot: Int?
 }
 
 /// Partition recovery: dead members, and seeds without a live member, are pinged round-robin indefinitely.
@@ -16,8 +16,8 @@ extension GossipMachine {
     ///
     /// The two groups rotate separately, so long-dead members do not delay recovery from a partition.
     mutating func reconnectNext() {
-        timers.reconnect = time + settings.reconnectInterval
-        let seedTargets = absentSeeds().map { ReconnectTarget(address: $0, slot: nil) }
+        timers.nextReconnectAt = time + settings.reconnectInterval
+        let seedTargets = absentSeeds().map { ReconnectTarget(address: $0, memberSlot: nil) }
         var recent: [ReconnectTarget] = []
         var others: [ReconnectTarget] = []
         for slot in table.gone where slot > 0 {
@@ -25,15 +25,15 @@ extension GossipMachine {
             let entry = table.entries[slot]
             guard entry.state == .dead || time - entry.since < Self.leftRetryWindow else { continue }
             let isRecent = entry.lastLiveAt.map { time - $0 < Self.recentWindow } ?? false
-            let candidate = ReconnectTarget(address: entry.address, slot: slot)
+            let candidate = ReconnectTarget(address: entry.address, memberSlot: slot)
             if isRecent { recent.append(candidate) } else { others.append(candidate) }
         }
         // If a seed's address is that of a dead member, the ping is addressed to that member, which is then told that it counts
         // as dead.
         let known = recent + others
-        let seeds = seedTargets.map { seed in known.first { isAt(seed.address, $0) } ?? seed }
-        recent.removeAll { candidate in seeds.contains { $0.slot == candidate.slot } }
-        others.removeAll { candidate in seeds.contains { $0.slot == candidate.slot } }
+        let seeds = seedTargets.map { seed in known.first { isAddressOfTarget(seed.address, $0) } ?? seed }
+        recent.removeAll { candidate in seeds.contains { $0.memberSlot == candidate.memberSlot } }
+        others.removeAll { candidate in seeds.contains { $0.memberSlot == candidate.memberSlot } }
         timers.reconnectCount &+= 1
         pingNext(seeds + recent, attempt: timers.reconnectCount)
         pingNext(others, attempt: timers.reconnectCount)
@@ -41,7 +41,7 @@ extension GossipMachine {
     }
 
     /// The maximum number of absent seeds contacted over TCP at once.
-    private static let connectionsMax = 3
+    private static let maxConnections = 3
 
     /// Connects to absent seeds round-robin.
     ///
@@ -51,40 +51,41 @@ extension GossipMachine {
         guard !absent.isEmpty else { return }
         var record = localRecord
         record.state = .alive
-        let count = min(Self.connectionsMax, absent.count)
+        let count = min(Self.maxConnections, absent.count)
         for candidate in 0..<count {
             let address = absent[(attempt * count + candidate) % absent.count]
-            _ = openStreamProbe(.reconnect, of: record, target: .anyone, at: address)
+            _ = startTCPProbe(.reconnect, of: record, target: .anyone, at: address)
         }
     }
 
     /// The seeds' addresses at which no live member is known.
     private func absentSeeds() -> [PeerAddress] {
-        seeds.others.filter { address in
+        seeds.remoteAddresses.filter { address in
             !table.live.contains { table.entries[$0].hasAddress(address) }
         }
     }
 
-    private func isAt(_ address: PeerAddress, _ candidate: ReconnectTarget) -> Bool {
-        candidate.slot.map { table.entries[$0].hasAddress(address) } ?? false
+    private func isAddressOfTarget(_ address: PeerAddress, _ candidate: ReconnectTarget) -> Bool {
+        candidate.memberSlot.map { table.entries[$0].hasAddress(address) } ?? false
     }
 
     private mutating func pingNext(_ candidates: [ReconnectTarget], attempt: Int) {
         guard !candidates.isEmpty else { return }
         let candidate = candidates[attempt % candidates.count]
         let round = attempt / candidates.count
-        let record = candidate.slot.map { table.entries[$0].record(now: time) }
-        let target = candidate.slot.map { table.entries[$0].target } ?? .anyone
+        let record = candidate.memberSlot.map { table.entries[$0].record(now: time) }
+        let target = candidate.memberSlot.map { table.entries[$0].pingTarget } ?? .anyone
         // The addresses rotate in such a way that over time each is tried over both UDP and TCP.
         let address =
-            candidate.slot.map { table.entries[$0].address(in: round + round / 4, table.versions) } ?? candidate.address
+            candidate.memberSlot.map { table.entries[$0].address(in: round + round / 4, table.ipVersions) }
+            ?? candidate.address
         // Every fourth attempt uses TCP, for nodes that UDP does not reach. An address that led back to this node, such as that
         // of a load balancer, is always tried over TCP: a new connection may lead to another node, while packets keep going to
         // the same one.
         if round % 4 == 3 || seeds.leadsToSelf(address) {
             var probed = record ?? localRecord
             if record == nil { probed.state = .alive }
-            _ = openStreamProbe(.reconnect, of: probed, target: target, at: address)
+            _ = startTCPProbe(.reconnect, of: probed, target: target, at: address)
         } else {
             sendDiscoveryPing(to: address, target: target, accusation: record)
         }

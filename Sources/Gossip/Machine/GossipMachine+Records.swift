@@ -1,7 +1,7 @@
 /// The changes made by merging another member's state.
 struct MergedChanges: Sendable {
     /// Members whose records changed.
-    var slots: [Int] = []
+    var memberSlots: [Int] = []
     /// Overrides that were new.
     var overrides: [BackendOverride] = []
 }
@@ -9,7 +9,9 @@ struct MergedChanges: Sendable {
 extension GossipMachine {
     /// Whether a record's head shows that the rest is worth decoding.
     func isRelevant(_ head: MemberRecordHead, from sender: MemberIdentity) -> Bool {
-        guard head.identity.name != local.name, let slot = table.slot(of: head.identity.name) else { return true }
+        guard head.identity.name != localIdentity.name, let slot = table.slot(of: head.identity.name) else {
+            return true
+        }
         let entry = table.entries[slot]
         guard head.identity.epoch == entry.identity.epoch else { return head.identity.epoch > entry.identity.epoch }
         if head.incarnation != entry.incarnation { return head.incarnation > entry.incarnation }
@@ -27,8 +29,8 @@ extension GossipMachine {
     /// Records are ordered by (epoch, incarnation, state), so members that receive the same records agree. The one
     /// exception is that a second-hand record never revives a dead member, which is pinged instead.
     mutating func receive(_ record: MemberRecord, from sender: MemberIdentity, isTransfer: Bool) {
-        guard record.identity.name != local.name else {
-            if record.isTCPBlocked, record.identity == local { receiveTCPBlocked(from: sender) }
+        guard record.identity.name != localIdentity.name else {
+            if record.isTCPBlocked, record.identity == localIdentity { receiveTCPBlocked(from: sender) }
             return handleLocalRecord(record)
         }
         let isFirstHand = record.identity == sender
@@ -38,7 +40,7 @@ extension GossipMachine {
         let entry = table.entries[slot]
         if record.identity.epoch < entry.identity.epoch { return }
         if record.identity.epoch > entry.identity.epoch {
-            return replace(slot, by: record, isFirstHand: isFirstHand)
+            return replaceMember(slot, by: record, isFirstHand: isFirstHand)
         }
         completeAddresses(slot, by: record)
         switch record.state {
@@ -47,8 +49,8 @@ extension GossipMachine {
                 ? record.incarnation > entry.incarnation
                 : isFirstHand && record.incarnation > entry.incarnation
             {
-                change(slot, to: record)
-                spread(slot)
+                updateMember(slot, to: record)
+                enqueueUpdate(slot)
             } else if !isFirstHand {
                 scheduleVerification(record, about: entry)
             }
@@ -59,18 +61,18 @@ extension GossipMachine {
             // An operator removed this member on another node, perhaps a partitioned one. It is alive here, so notify
             // it and let it refute.
             if entry.isLive, isRemovalRecord(record) { return notify(slot, of: record) }
-            change(slot, to: record)
-            spread(slot)
+            updateMember(slot, to: record)
+            enqueueUpdate(slot)
         }
     }
 
     /// Adds a member whose name is not in the table.
     private mutating func addMember(_ record: MemberRecord, isTransfer: Bool) {
-        if isForgottenElsewhere(record) { return }
-        if table.count >= settings.membersMax {
+        if mayBePurgedByPeers(record) { return }
+        if table.count >= settings.maxMembers {
             // A live member takes the place of the one that has been gone for longest.
-            guard record.state.isLive, let oldest = table.longestGone else { return log(.limitReached("members")) }
-            forget(oldest)
+            guard record.state.isLive, let oldest = table.longestGoneSlot else { return log(.limitReached("members")) }
+            purgeMember(oldest)
         }
         var first = record
         if record.state == .suspect {
@@ -83,12 +85,12 @@ extension GossipMachine {
         if record.state == .suspect {
             accuse(slot, incarnation: record.incarnation, accuser: record.accuser)
         } else {
-            spread(slot)
+            enqueueUpdate(slot)
         }
     }
 
     /// Handles a record with a later epoch for a known member.
-    private mutating func replace(_ slot: Int, by record: MemberRecord, isFirstHand: Bool) {
+    private mutating func replaceMember(_ slot: Int, by record: MemberRecord, isFirstHand: Bool) {
         let entry = table.entries[slot]
         if record.state.isLive, !entry.isLive, !isFirstHand { return scheduleVerification(record, about: entry) }
         var next = record
@@ -96,8 +98,8 @@ extension GossipMachine {
             next.state = .alive
             next.accuser = 0
         }
-        change(slot, to: next)
-        spread(slot)
+        updateMember(slot, to: next)
+        enqueueUpdate(slot)
         if record.state == .suspect { accuse(slot, incarnation: record.incarnation, accuser: record.accuser) }
     }
 
@@ -105,7 +107,7 @@ extension GossipMachine {
         let entry = table.entries[slot]
         guard entry.isLive else { return scheduleVerification(record, about: entry) }
         guard record.incarnation >= entry.incarnation else { return }
-        if entry.isHeard(since: time - settings.probePeriod) {
+        if entry.wasSeen(since: time - settings.probePeriod) {
             // Others do not hear the member, but this node does: it is told of the suspicion, so that it can refute it.
             return notify(slot, of: record)
         }
@@ -113,7 +115,7 @@ extension GossipMachine {
             var next = record
             next.state = .alive
             next.accuser = 0
-            change(slot, to: next)
+            updateMember(slot, to: next)
         }
         accuse(slot, incarnation: record.incarnation, accuser: record.accuser)
         startProbe(slot)
@@ -124,24 +126,24 @@ extension GossipMachine {
         guard record.incarnation >= entry.incarnation else { return }
         if !entry.isLive {
             guard entry.state == .dead, record.incarnation > entry.incarnation else { return }
-            change(slot, to: record)
-            return spread(slot)
+            updateMember(slot, to: record)
+            return enqueueUpdate(slot)
         }
-        if entry.isHeard(since: time - settings.probePeriod) { return notify(slot, of: record) }
+        if entry.wasSeen(since: time - settings.probePeriod) { return notify(slot, of: record) }
         if isTransfer {
             // The transferred state may be old, or from the other side of a partition, so the member gets time to refute.
             accuse(slot, incarnation: record.incarnation, accuser: record.accuser)
             return startProbe(slot)
         }
-        change(slot, to: record)
-        spread(slot)
+        updateMember(slot, to: record)
+        enqueueUpdate(slot)
     }
 
     /// Sends a member a record about itself, at a bounded rate.
     private mutating func notify(_ slot: Int, of record: MemberRecord) {
-        guard table.entries[slot].nextAccusation <= time else { return }
-        table.entries[slot].nextAccusation = time + settings.probePeriod
-        var writer = PayloadWriter(limit: settings.payloadMax)
+        guard table.entries[slot].nextAccusationAt <= time else { return }
+        table.entries[slot].nextAccusationAt = time + settings.probePeriod
+        var writer = PayloadWriter(limit: settings.maxPayload)
         writer.member(record)
         send(writer, to: table.entries[slot].address)
     }
@@ -158,27 +160,27 @@ extension GossipMachine {
     }
 
     /// Replaces a member's record, updates dependent state and emits the resulting effects.
-    mutating func change(_ slot: Int, to record: MemberRecord) {
+    mutating func updateMember(_ slot: Int, to record: MemberRecord) {
         let old = table.entries[slot]
         table.update(slot, to: record, now: time)
         let isReplaced = old.identity != record.identity
         let isMoved =
-            old.advertised != record.address || old.alternateAddresses != table.entries[slot].alternateAddresses
+            old.advertisedAddress != record.address || old.alternateAddresses != table.entries[slot].alternateAddresses
         if isReplaced || old.state != record.state || isMoved || old.metadata != record.metadata {
             isViewStale = true
         }
         if record.state != .suspect || isReplaced {
             let count = suspicions.count
-            suspicions.removeAll { $0.slot == slot }
+            suspicions.removeAll { $0.memberSlot == slot }
             if suspicions.count < count { rescheduleSuspicions() }
         }
         if old.isLive, isReplaced || !record.state.isLive { effects.append(.memberGone(old.identity)) }
         if !record.state.isLive {
             if old.isLive { table.entries[slot].lastLiveAt = time }
             table.entries[slot].healthReports = HealthReportTable()
-            table.entries[slot].lastHeard = nil
-            table.entries[slot].lastPacket = nil
-            table.entries[slot].lastLoad = nil
+            table.entries[slot].lastSeenAt = nil
+            table.entries[slot].lastPacketAt = nil
+            table.entries[slot].lastLoadReportAt = nil
         }
         switch record.state {
         case .alive, .suspect: if isReplaced || !old.isLive { log(.memberUp(record.identity)) }
@@ -189,10 +191,10 @@ extension GossipMachine {
     }
 
     /// Forgets a member that is not live.
-    mutating func forget(_ slot: Int) {
-        table.forget(slot)
-        probes.removeAll { $0.slot == slot }
-        relayedProbes.removeAll { $0.slot == slot }
+    mutating func purgeMember(_ slot: Int) {
+        table.purge(slot)
+        probes.removeAll { $0.memberSlot == slot }
+        relayedProbes.removeAll { $0.memberSlot == slot }
         isViewStale = true
     }
 }

@@ -36,17 +36,17 @@ extension GossipMachine {
     }
 
     /// Queues a member's record for gossip.
-    mutating func spread(_ slot: Int) {
+    mutating func enqueueUpdate(_ slot: Int) {
         let entry = table.entries[slot]
-        if merged != nil, slot > 0 {
-            merged?.slots.append(slot)
+        if mergedChanges != nil, slot > 0 {
+            mergedChanges?.memberSlots.append(slot)
             return
         }
         updates.add(
             Self.encoded { $0.member(entry.record(now: time)) },
             priority: .membership,
             subject: entry.nameHash,
-            variant: entry.state == .suspect ? entry.accuser : 0
+            variant: entry.state == .suspect ? entry.accuserHash : 0
         )
     }
 
@@ -70,8 +70,8 @@ extension GossipMachine {
         isForced: Bool = false,
         for number: UInt8 = GossipProtocol.first
     ) {
-        guard lifecycle != .idle, broadcasts.allow(at: time) || isForced else { return }
-        var writer = PayloadWriter(limit: settings.payloadMax)
+        guard lifecycle != .idle, broadcastLimiter.allow(at: time) || isForced else { return }
+        var writer = PayloadWriter(limit: settings.maxPayload)
         guard writer.append(message: message) else { return }
         for slot in broadcastTargets() where supportedProtocol(by: slot) >= number {
             effects.append(.send(payload: writer.bytes, to: table.entries[slot].address))
@@ -85,42 +85,42 @@ extension GossipMachine {
     private mutating func broadcastTargets() -> [Int] {
         var targets = table.live
         if table.count > targets.count + 1 {
-            for slot in table.sorted where slot > 0 && table.entries[slot].state == .dead { targets.append(slot) }
+            for slot in table.sortedSlots where slot > 0 && table.entries[slot].state == .dead { targets.append(slot) }
         }
-        let max = max(settings.meshMax, 1)
+        let max = max(settings.maxMesh, 1)
         guard targets.count > max else { return targets }
         for index in 0..<max { targets.swapAt(index, index + random.below(targets.count - index)) }
         return Array(targets[..<max])
     }
 
     /// Announces this node's current record.
-    mutating func announce(isForced: Bool = false) {
+    mutating func announceSelf(isForced: Bool = false) {
         guard nameConflict == nil, lifecycle != .idle else { return }
-        spread(0)
+        enqueueUpdate(0)
         broadcast(Self.encoded { $0.member(localRecord) }, isForced: isForced)
     }
 
     /// Sends a round of updates to a few random members.
     mutating func sendUpdateRound() {
-        timers.updates = time + settings.updateInterval
-        for slot in randomLive(settings.updateFanout) where !updates.isEmpty {
-            var writer = PayloadWriter(limit: settings.payloadMax)
+        timers.nextUpdateRoundAt = time + settings.updateInterval
+        for slot in randomLiveSlots(settings.updateFanout) where !updates.isEmpty {
+            var writer = PayloadWriter(limit: settings.maxPayload)
             piggybackUpdates(&writer, to: slot)
             send(writer, to: table.entries[slot].address)
         }
     }
 
     /// Picks random member slots for an indirect probe of `excluded`, preferring recently seen members.
-    mutating func helpers(except excluded: Int) -> [Int] {
-        let drawn = randomLive(settings.indirectProbes * 3, except: excluded)
+    mutating func pickIndirectProbers(except excluded: Int) -> [Int] {
+        let drawn = randomLiveSlots(settings.indirectProbes * 3, except: excluded)
         let recently = time - settings.probePeriod * 2
-        let heard = drawn.filter { table.entries[$0].isHeard(since: recently) }
-        let others = drawn.filter { !table.entries[$0].isHeard(since: recently) }
+        let heard = drawn.filter { table.entries[$0].wasSeen(since: recently) }
+        let others = drawn.filter { !table.entries[$0].wasSeen(since: recently) }
         return Array((heard + others).prefix(settings.indirectProbes))
     }
 
     /// Returns the slots of up to `count` distinct random live members.
-    mutating func randomLive(_ count: Int, except excluded: Int = 0) -> [Int] {
+    mutating func randomLiveSlots(_ count: Int, except excluded: Int = 0) -> [Int] {
         let live = table.live
         guard live.count > count else { return live.filter { $0 != excluded } }
         var drawn: [Int] = []

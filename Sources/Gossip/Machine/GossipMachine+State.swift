@@ -10,13 +10,13 @@ extension GossipMachine {
     ///   - sections: The sections to include and, in a request, to ask for.
     ///   - number: The receiver's ``GossipProtocol`` number.
     /// - Returns: The payload.
-    mutating func state(_ kind: MessageKind, sections: TransferSections, for number: UInt8) -> [UInt8] {
-        var writer = PayloadWriter(limit: settings.transferMax)
-        writer.flags(kind, sections.rawValue)
+    mutating func encodeState(_ kind: MessageKind, sections: TransferSections, for number: UInt8) -> [UInt8] {
+        var writer = PayloadWriter(limit: settings.maxTransfer)
+        writer.transferHeader(kind, sections.rawValue)
         writeCertificateDigest(&writer, for: number)
         var isWhole = true
         if sections.contains(.members) {
-            for slot in [0] + table.sorted.filter({ $0 > 0 }) where isWhole {
+            for slot in [0] + table.sortedSlots.filter({ $0 > 0 }) where isWhole {
                 isWhole = writer.member(table.entries[slot].record(now: time))
             }
         } else {
@@ -26,14 +26,14 @@ extension GossipMachine {
         if sections.contains(.overrides), isWhole {
             for kind in BackendOverride.Kind.allCases where kind.protocolNumber <= number {
                 for backendOverride in overrides.all where isWhole && backendOverride.kind == kind {
-                    isWhole = writer.backendOverride(backendOverride, wall: wall)
+                    isWhole = writer.backendOverride(backendOverride, wall: wallMilliseconds)
                 }
             }
         }
         if sections.contains(.healthReports), isWhole {
-            if nameConflict == nil { isWhole = write(localLoad.healthReports(now: time), of: local, &writer) }
+            if nameConflict == nil { isWhole = write(localLoad.healthReports(now: time), of: localIdentity, &writer) }
             for slot in table.live where isWhole {
-                let healthReports = table.entries[slot].healthReports.fresh(now: time, within: healthReportTTL)
+                let healthReports = table.entries[slot].healthReports.recentReports(now: time, within: healthReportTTL)
                 isWhole = write(healthReports, of: table.entries[slot].identity, &writer)
             }
         }

@@ -1,7 +1,7 @@
 extension GossipMachine {
     /// The number of confirmations that reduce the suspicion timeout to its minimum, capped at the number of possible
     /// accusers.
-    private var enoughConfirmations: Int {
+    private var requiredConfirmations: Int {
         let others = table.live.count { table.entries[$0].state == .alive }
         return min(settings.suspicionConfirmations, others)
     }
@@ -12,10 +12,10 @@ extension GossipMachine {
     mutating func accuse(_ slot: Int, incarnation: UInt64, accuser: UInt64) {
         guard slot > 0, table.entries[slot].isLive, incarnation >= table.entries[slot].incarnation else { return }
         if incarnation == table.entries[slot].incarnation, table.entries[slot].state == .suspect,
-            let index = suspicions.firstIndex(where: { $0.slot == slot })
+            let index = suspicions.firstIndex(where: { $0.memberSlot == slot })
         {
             guard suspicions[index].confirm(by: accuser, max: settings.suspicionConfirmations) else { return }
-            table.entries[slot].accuser = accuser
+            table.entries[slot].accuserHash = accuser
         } else {
             let identity = table.entries[slot].identity
             var record = table.entries[slot].record(now: time)
@@ -23,11 +23,11 @@ extension GossipMachine {
             if incarnation != record.incarnation { record.alternateAddresses = nil }
             record.incarnation = incarnation
             record.accuser = accuser
-            change(slot, to: record)
-            suspicions.removeAll { $0.slot == slot }
+            updateMember(slot, to: record)
+            suspicions.removeAll { $0.memberSlot == slot }
             suspicions.append(
                 Suspicion(
-                    slot: slot,
+                    memberSlot: slot,
                     epoch: identity.epoch,
                     incarnation: incarnation,
                     accuser: accuser,
@@ -36,18 +36,18 @@ extension GossipMachine {
             )
             log(.memberSuspect(identity, accuser: name(ofHash: accuser)))
         }
-        spread(slot)
+        enqueueUpdate(slot)
         rescheduleSuspicions()
     }
 
     /// Recomputes the suspects' deadlines after accusations, or the number of members that could accuse, have changed.
     mutating func rescheduleSuspicions() {
-        let enough = enoughConfirmations
+        let enough = requiredConfirmations
         for index in suspicions.indices {
             let timeout = Suspicion.timeout(
-                confirmations: suspicions[index].accusers.count - 1,
-                enough: enough,
-                range: settings.suspicion
+                confirmations: suspicions[index].accuserHashes.count - 1,
+                requiredCount: enough,
+                range: settings.suspicionTimeout
             )
             suspicions[index].deadline = suspicions[index].startedAt + timeout
         }
@@ -57,18 +57,18 @@ extension GossipMachine {
     mutating func expireSuspicions() {
         while let index = suspicions.firstIndex(where: { $0.deadline <= time }) {
             let suspicion = suspicions.remove(at: index)
-            let entry = table.entries[suspicion.slot]
+            let entry = table.entries[suspicion.memberSlot]
             guard entry.state == .suspect, entry.identity.epoch == suspicion.epoch else { continue }
             var record = entry.record(now: time)
-            if entry.isHeard(since: time - settings.probePeriod) {
+            if entry.wasSeen(since: time - settings.probePeriod) {
                 record.state = .alive
                 record.accuser = 0
-                change(suspicion.slot, to: record)
+                updateMember(suspicion.memberSlot, to: record)
             } else {
                 record.state = .dead
                 record.accuser = localHash
-                change(suspicion.slot, to: record)
-                spread(suspicion.slot)
+                updateMember(suspicion.memberSlot, to: record)
+                enqueueUpdate(suspicion.memberSlot)
             }
         }
     }
@@ -78,15 +78,15 @@ extension GossipMachine {
     /// `accuser` is a name hash.
     mutating func refute(incarnation: UInt64, accuser: UInt64) {
         var record = localRecord
-        record.incarnation = min(max(nextIncarnation, incarnation + 1), PayloadFormat.incarnationMax)
+        record.incarnation = min(max(nextIncarnation, incarnation + 1), PayloadFormat.maxIncarnation)
         table.update(0, to: record, now: time)
-        localHealth.fail()
+        localHealth.recordFailure()
         log(.refuted(accuser: name(ofHash: accuser)))
-        announce()
+        announceSelf()
     }
 
     /// The incarnation for this node's next announcement.
-    var nextIncarnation: UInt64 { min(table.entries[0].incarnation + 1, PayloadFormat.incarnationMax) }
+    var nextIncarnation: UInt64 { min(table.entries[0].incarnation + 1, PayloadFormat.maxIncarnation) }
 
     /// A member's name by its hash; empty when it is not known.
     func name(ofHash hash: UInt64) -> String {

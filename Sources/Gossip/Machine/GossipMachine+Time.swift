@@ -2,19 +2,19 @@ import Base
 
 struct GossipTimers: Sendable {
     /// When the next probe is due.
-    var probe = Duration.zero
+    var nextProbeAt = Duration.zero
     /// When the next round of updates is due, or nil if none are queued.
-    var updates: Duration?
+    var nextUpdateRoundAt: Duration?
     /// When the next digest comparison and housekeeping are due.
-    var digest = Duration.zero
+    var nextDigestAt = Duration.zero
     /// When dead members and seeds are pinged next.
-    var reconnect = Duration.zero
+    var nextReconnectAt = Duration.zero
     /// How often dead members and seeds were pinged.
     var reconnectCount = 0
     /// When the next seeds are contacted.
     ///
     /// Nil while awaiting the last responses, and after joining.
-    var join: Duration?
+    var nextJoinAt: Duration?
     /// Whether the last join attempt used a non-seed member, which ends a round of attempts.
     var didTryMember = false
     /// The last wake-up time requested from the runner.
@@ -25,20 +25,20 @@ extension GossipMachine {
     /// A timer this late means that the process stalled, so missing acks say nothing about peers.
     private var stallThreshold: Duration { settings.probePeriod * 2 }
     /// A timer this late extends all deadlines by the delay.
-    private static let lateThreshold = Duration.milliseconds(100)
+    private static let lateTimerThreshold = Duration.milliseconds(100)
     /// The minimum time left on any deadline after a late timer, since responses may still be unread.
-    private static let lateGrace = Duration.milliseconds(50)
+    private static let lateTimerGracePeriod = Duration.milliseconds(50)
 
     /// Sets the time to that of an event, and makes up for late timers.
     mutating func advance(to moment: GossipTime) {
         time = max(moment.monotonic, time)
-        wall = moment.wallMilliseconds
+        wallMilliseconds = moment.wallMilliseconds
         guard lifecycle == .running, let scheduledWake = timers.scheduledWake else { return }
         let late = time - scheduledWake
         if late > stallThreshold {
             recoverFromStall()
-        } else if late > Self.lateThreshold {
-            let soonest = time + Self.lateGrace
+        } else if late > Self.lateTimerThreshold {
+            let soonest = time + Self.lateTimerGracePeriod
             for index in probes.indices { probes[index].deadline = max(probes[index].deadline + late, soonest) }
             for index in suspicions.indices {
                 suspicions[index].deadline = max(suspicions[index].deadline + late, soonest)
@@ -47,9 +47,9 @@ extension GossipMachine {
     }
 
     /// Runs due work, publishes changes, schedules the next wake-up and returns the effects.
-    mutating func finish() -> [GossipEffect] {
+    mutating func finishStep() -> [GossipEffect] {
         if lifecycle == .running {
-            runDue()
+            runDueTimers()
             scheduleUpdates()
         }
         publish()
@@ -66,49 +66,52 @@ extension GossipMachine {
         links.checks = []
         for index in suspicions.indices { suspicions[index].startedAt = time }
         rescheduleSuspicions()
-        localHealth.fail()
-        timers.probe = time + settings.probePeriod
+        localHealth.recordFailure()
+        timers.nextProbeAt = time + settings.probePeriod
     }
 
-    private mutating func runDue() {
+    private mutating func runDueTimers() {
         if !probes.isEmpty { expireProbes() }
         if !relayedProbes.isEmpty { expireRelayedProbes() }
         if !suspicions.isEmpty { expireSuspicions() }
-        while let expired = exchanges.takeExpired(now: time) { fail(expired) }
-        if time >= timers.probe { probeNext() }
-        if let due = verifications.nextDue, due <= time { verify() }
-        if let due = timers.updates, due <= time { sendUpdateRound() }
-        overrides.expire(wall: wall)
-        if time >= timers.digest { compareDigests() }
-        if time >= timers.reconnect { reconnectNext() }
-        if let due = timers.join, due <= time { joinNext() }
-        if let due = paths.dueAt, due <= time { advanceConnectivityChecks() }
-        if let due = names.dueAt, due <= time { advanceLookups() }
+        while let expired = exchanges.takeExpired(now: time) { handleExchangeFailure(expired) }
+        if time >= timers.nextProbeAt { probeNext() }
+        if let due = verifications.nextDue, due <= time { sendVerificationPings() }
+        if let due = timers.nextUpdateRoundAt, due <= time { sendUpdateRound() }
+        overrides.expire(wall: wallMilliseconds)
+        if time >= timers.nextDigestAt { compareDigests() }
+        if time >= timers.nextReconnectAt { reconnectNext() }
+        if let due = timers.nextJoinAt, due <= time { contactNextSeeds() }
+        if let due = connectivity.dueAt, due <= time { advanceConnectivityChecks() }
+        if let due = peerResolver.dueAt, due <= time { advanceLookups() }
     }
 
     private mutating func scheduleUpdates() {
         let isWanted =
             updates.minimumProtocol.map { least in table.live.contains { supportedProtocol(by: $0) >= least } } ?? false
         if !isWanted {
-            timers.updates = nil
-        } else if timers.updates == nil {
-            timers.updates = time + settings.updateInterval * (0.25 + 0.5 * random.fraction())
+            timers.nextUpdateRoundAt = nil
+        } else if timers.nextUpdateRoundAt == nil {
+            timers.nextUpdateRoundAt = time + settings.updateInterval * (0.25 + 0.5 * random.fraction())
         }
     }
 
     private mutating func scheduleWake() {
-        var next = min(timers.probe, timers.digest, timers.reconnect)
-        if let updates = timers.updates { next = min(next, updates) }
-        if let join = timers.join { next = min(next, join) }
+        var next = min(timers.nextProbeAt, timers.nextDigestAt, timers.nextReconnectAt)
+        if let updates = timers.nextUpdateRoundAt { next = min(next, updates) }
+        if let join = timers.nextJoinAt { next = min(next, join) }
         for probe in probes { next = min(next, probe.deadline) }
         for relayed in relayedProbes { next = min(next, relayed.isNacked ? relayed.deadline : relayed.nackAt) }
         for suspicion in suspicions { next = min(next, suspicion.deadline) }
         if let due = verifications.nextDue { next = min(next, due) }
         if let due = exchanges.nextDeadline { next = min(next, due) }
-        if let due = paths.dueAt { next = min(next, due) }
-        if let due = names.dueAt { next = min(next, due) }
-        if let change = overrides.nextChange {
-            next = min(next, time + .milliseconds(Int64(clamping: change > wall ? change - wall : 0)))
+        if let due = connectivity.dueAt { next = min(next, due) }
+        if let due = peerResolver.dueAt { next = min(next, due) }
+        if let change = overrides.nextExpiryAt {
+            next = min(
+                next,
+                time + .milliseconds(Int64(clamping: change > wallMilliseconds ? change - wallMilliseconds : 0))
+            )
         }
         // All due work is done; waiting at least a millisecond makes sure that the loop cannot spin.
         next = max(next, time + .milliseconds(1))
@@ -125,25 +128,25 @@ extension GossipMachine {
         isViewStale = false
         var members: [ClusterView.Member] = []
         members.reserveCapacity(table.count)
-        for slot in table.sorted where !isHidden(slot) {
+        for slot in table.sortedSlots where !isHidden(slot) {
             let entry = table.entries[slot]
             members.append(
                 ClusterView.Member(
                     identity: entry.identity,
                     state: entry.state,
-                    address: entry.advertised,
+                    address: entry.advertisedAddress,
                     otherAddresses: entry.alternateAddresses,
                     metadata: entry.metadata,
                     isTCPOnly: entry.isTCPOnly,
-                    isPartitioned: links.partitioned.contains(entry.identity),
-                    blocked: entry.isLive ? LinkFailure.allCases.filter(entry.link.isBlocked) : [],
+                    isPartitioned: links.partitionedMembers.contains(entry.identity),
+                    linkFailures: entry.isLive ? LinkFailure.allCases.filter(entry.link.isBlocked) : [],
                     protocolNumber: entry.protocolNumber,
                     goneSince: entry.isLive ? nil : entry.since
                 )
             )
         }
         let view = ClusterView(
-            local: local,
+            local: localIdentity,
             members: members,
             overrides: activeOverrides,
             commonProtocol: table.commonProtocol

@@ -6,23 +6,23 @@ extension GossipMachine {
     private static let exchangeTimeoutFactor = 3
     /// If a merge changes more members than this, only the sender's record is gossiped, since peers already know the
     /// rest.
-    private static let mergedMembersMax = 8
+    private static let maxMergedMembers = 8
 
     /// The contents of a payload that came over TCP, apart from the state that was merged.
     private struct TransferContents {
-        var request: TransferSections?
+        var requestedSections: TransferSections?
         var isResponse = false
         /// The sender's protocol number; nil where the payload has none, as with a TCP probe.
         var protocolNumber: UInt8?
         var streamPing: Ping.Target?
-        var pathRequest: ConnectivityRequest?
-        var pathResponse: ConnectivityResponse?
+        var connectivityRequest: ConnectivityRequest?
+        var connectivityResponse: ConnectivityResponse?
         var nameRequests: [PeerLookupResult.Question] = []
         var nameResponses: [PeerLookupResult.Question: PeerLookupResult] = [:]
         var certificateRequest: [UInt8]?
         var certificates: [UInt8]?
         /// The hash of the payload's backend additions and removals.
-        var additions: UInt64 = 0
+        var additionsHash: UInt64 = 0
         var isMalformed = false
     }
 
@@ -38,7 +38,7 @@ extension GossipMachine {
     /// The digests to send to the member in a slot; nil for an unknown member.
     func digest(for slot: Int?) -> Digest {
         var digest = digest
-        if slot.map({ supportedProtocol(by: $0) < GossipProtocol.additions }) ?? true { digest.additions = nil }
+        if slot.map({ supportedProtocol(by: $0) < GossipProtocol.backendAdditions }) ?? true { digest.additions = nil }
         return digest
     }
 
@@ -54,30 +54,30 @@ extension GossipMachine {
 
     /// Compares digests with a random member, after regular housekeeping such as forgetting members.
     mutating func compareDigests() {
-        timers.digest = time + settings.digestInterval
+        timers.nextDigestAt = time + settings.digestInterval
         for slot in table.gone where slot > 0 && time - table.entries[slot].since > settings.deadRetention {
-            forget(slot)
+            purgeMember(slot)
         }
-        releaseName()
+        reclaimNameIfFree()
         checkReachability()
-        checkPartitioned()
+        checkPartitions()
         checkLinks()
-        guard let slot = randomLive(1).first else { return }
-        table.entries[slot].healthReports.forget(now: time, after: healthReportTTL)
+        guard let slot = randomLiveSlots(1).first else { return }
+        table.entries[slot].healthReports.removeExpired(now: time, after: healthReportTTL)
         if table.entries[slot].isTCPOnly {
             // Neither updates nor digests reach the member over UDP, so it gets the whole state.
             guard !exchanges.contains(.sync) else { return }
-            let request = state(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
+            let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
             _ = openExchange(.sync, to: table.entries[slot].address, request: request)
             return
         }
-        var writer = PayloadWriter(limit: settings.payloadMax)
+        var writer = PayloadWriter(limit: settings.maxPayload)
         writer.digest(digest(for: slot), isResponse: false)
         writeCertificateDigest(&writer, for: supportedProtocol(by: slot))
         piggybackUpdates(&writer, to: slot)
         // Padded, since the response must not be longer: it may have to hold the record of a node that started later under this
         // node's name.
-        writer.pad(to: settings.payloadMax)
+        writer.pad(to: settings.maxPayload)
         send(writer, to: table.entries[slot].address)
     }
 
@@ -91,14 +91,14 @@ extension GossipMachine {
         var mine = digest
         // The member does not support additions, or does not know yet that this node does.
         if theirs.additions == nil { mine.additions = nil }
-        let sections = digestWatch.compare(
+        let sections = antiEntropy.compare(
             mine: mine,
             theirs: theirs,
             now: time,
             gracePeriod: settings.digestInterval * 0.75
         )
         if !sections.isEmpty, !exchanges.contains(.sync) {
-            let request = state(.stateRequest, sections: sections, for: supportedProtocol(by: slot))
+            let request = encodeState(.stateRequest, sections: sections, for: supportedProtocol(by: slot))
             _ = openExchange(.sync, to: table.entries[slot].address, request: request)
         }
         return mine != theirs
@@ -106,9 +106,9 @@ extension GossipMachine {
 
     /// Exchanges the whole state with a member that has come back: it may know what this node missed.
     mutating func synchronize(with slot: Int) {
-        guard lifecycle == .running, isJoined, slot > 0, !exchanges.contains(.sync), digestWatch.mayTransfer(now: time)
+        guard lifecycle == .running, isJoined, slot > 0, !exchanges.contains(.sync), antiEntropy.mayTransfer(now: time)
         else { return }
-        let request = state(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
+        let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
         _ = openExchange(.sync, to: table.entries[slot].address, request: request)
     }
 
@@ -116,28 +116,32 @@ extension GossipMachine {
     mutating func respondToTransfer(
         _ request: [UInt8],
         from sender: MemberIdentity,
-        list: (PeerLookupResult.Question) -> PeerLookupResult?,
+        lookUp: (PeerLookupResult.Question) -> PeerLookupResult?,
         certificates: ([UInt8]) -> [UInt8]?
     ) -> [UInt8]? {
         guard lifecycle != .idle else { return nil }
         // The request comes from this node itself, through a seed's address. The response shows it that the address is its own;
         // there is nothing to merge.
-        guard sender != local else { return state(.stateResponse, sections: [], for: GossipProtocol.current) }
-        guard lifecycle == .running else { return state(.stateResponse, sections: .members, for: GossipProtocol.first) }
+        guard sender != localIdentity else {
+            return encodeState(.stateResponse, sections: [], for: GossipProtocol.current)
+        }
+        guard lifecycle == .running else {
+            return encodeState(.stateResponse, sections: .members, for: GossipProtocol.first)
+        }
         guard let content = merge(request, from: sender), !content.isMalformed else {
             log(.malformed(sender: sender))
             return nil
         }
-        if let sections = content.request {
-            if sections.contains(.members) { becomeJoined() }
-            return state(.stateResponse, sections: sections, for: content.protocolNumber ?? GossipProtocol.first)
+        if let sections = content.requestedSections {
+            if sections.contains(.members) { markJoined() }
+            return encodeState(.stateResponse, sections: sections, for: content.protocolNumber ?? GossipProtocol.first)
         }
-        if let request = content.pathRequest { return respondToConnectivityRequest(request) }
-        if !content.nameRequests.isEmpty { return respond(content.nameRequests, by: list) }
-        if let question = content.certificateRequest { return respond(certificates(question)) }
+        if let request = content.connectivityRequest { return respondToConnectivityRequest(request) }
+        if !content.nameRequests.isEmpty { return lookupResponse(content.nameRequests, by: lookUp) }
+        if let question = content.certificateRequest { return certificateResponse(certificates(question)) }
         guard let target = content.streamPing else { return nil }
-        var writer = PayloadWriter(limit: settings.transferMax)
-        if target == .anyone || target == Ping.Target(nameHash: localHash, epoch: local.epoch) {
+        var writer = PayloadWriter(limit: settings.maxTransfer)
+        if target == .anyone || target == Ping.Target(nameHash: localHash, epoch: localIdentity.epoch) {
             let mark = writer.begin(.streamAck)
             writer.end(mark)
         }
@@ -153,47 +157,50 @@ extension GossipMachine {
 
     mutating func endExchange(_ id: UInt64, response: [UInt8]?, sender: MemberIdentity?) {
         guard let pending = exchanges.close(id), lifecycle == .running else { return }
-        guard let response, let sender else { return fail(pending) }
-        seeds.record(pending.address, isLocal: sender == local)
-        guard sender != local else { return fail(pending) }
+        guard let response, let sender else { return handleExchangeFailure(pending) }
+        seeds.record(pending.address, isLocal: sender == localIdentity)
+        guard sender != localIdentity else { return handleExchangeFailure(pending) }
         guard let content = merge(response, from: sender), !content.isMalformed else {
             log(.malformed(sender: sender))
-            return fail(pending)
+            return handleExchangeFailure(pending)
         }
         switch pending.purpose {
         case .join:
             guard content.isResponse else { return endJoinRound() }
-            becomeJoined()
+            markJoined()
             // The request did not contain the additions that this node had saved, since it was not known whether the member
             // supports them.
-            if content.additions != overrides.digest(of: .addition), case .live(let slot) = table.status(of: sender) {
+            if content.additionsHash != overrides.digest(of: .addition), case .live(let slot) = table.status(of: sender)
+            {
                 synchronize(with: slot)
             }
         case .probe(let slot, let epoch):
             let entry = table.entries[slot]
             let isAlive = entry.isLive && entry.identity == sender && entry.identity.epoch == epoch
-            endStreamProbe(id, slot: slot, isAlive: isAlive)
-        case .path(let name): paths.check?.endStream(to: name, passes: HashMixer.hash(sender.name) == name)
-        case .survey(let name): paths.survey?.receive(content.pathResponse, of: name, now: time)
-        case .names(let name, let search): names.receive(content.nameResponses, of: name, in: search, now: time)
+            finishTCPProbe(id, slot: slot, isAlive: isAlive)
+        case .connectivityProbe(let name):
+            connectivity.check?.finishTCPProbe(to: name, passes: HashMixer.hash(sender.name) == name)
+        case .surveyPoll(let name): connectivity.survey?.receive(content.connectivityResponse, of: name, now: time)
+        case .peerLookup(let name, let search):
+            peerResolver.receive(content.nameResponses, of: name, in: search, now: time)
         case .certificates(let name): effects.append(.certificates(content.certificates, of: name))
-        case .link: endLinkStream(id, isAnswered: true)
+        case .linkCheck: finishLinkTCPProbe(id, didRespond: true)
         case .sync, .reconnect: break
         }
     }
 
-    mutating func fail(_ pending: PendingExchanges.Pending) {
+    mutating func handleExchangeFailure(_ pending: PendingExchanges.Pending) {
         switch pending.purpose {
         case .join: endJoinRound()
-        case .probe(let slot, _): endStreamProbe(pending.id, slot: slot, isAlive: false)
+        case .probe(let slot, _): finishTCPProbe(pending.id, slot: slot, isAlive: false)
         case .sync:
-            digestWatch.transferFailed()
+            antiEntropy.transferFailed()
             requeueOverrides()
-        case .path(let name): paths.check?.endStream(to: name, passes: false)
-        case .survey(let name): paths.survey?.receive(nil, of: name, now: time)
-        case .names(let name, let search): names.receive([:], of: name, in: search, now: time)
+        case .connectivityProbe(let name): connectivity.check?.finishTCPProbe(to: name, passes: false)
+        case .surveyPoll(let name): connectivity.survey?.receive(nil, of: name, now: time)
+        case .peerLookup(let name, let search): peerResolver.receive([:], of: name, in: search, now: time)
         case .certificates(let name): effects.append(.certificates(nil, of: name))
-        case .link: endLinkStream(pending.id, isAnswered: false)
+        case .linkCheck: finishLinkTCPProbe(pending.id, didRespond: false)
         case .reconnect: break
         }
     }
@@ -202,20 +209,20 @@ extension GossipMachine {
     private mutating func merge(_ payload: [UInt8], from sender: MemberIdentity) -> TransferContents? {
         guard var reader = PayloadReader(payload) else { return nil }
         var content = TransferContents()
-        merged = MergedChanges()
+        mergedChanges = MergedChanges()
         while let kind = reader.next() {
             guard let kind = MessageKind(rawValue: kind) else { continue }
             switch kind {
             case .stateRequest, .stateResponse:
                 let sections = reader.byte().map(TransferSections.init(rawValue:))
-                if kind == .stateRequest { content.request = sections } else { content.isResponse = true }
+                if kind == .stateRequest { content.requestedSections = sections } else { content.isResponse = true }
                 content.protocolNumber = max(reader.byte() ?? 0, GossipProtocol.first)
             case .streamPing: content.streamPing = reader.target()
-            case .pathRequest: content.pathRequest = reader.pathRequest()
-            case .pathResponse: content.pathResponse = reader.pathResponse()
-            case .nameRequest: if let question = reader.nameQuestion() { content.nameRequests.append(question) }
+            case .pathRequest: content.connectivityRequest = reader.connectivityRequest()
+            case .pathResponse: content.connectivityResponse = reader.connectivityResponse()
+            case .nameRequest: if let question = reader.lookupQuestion() { content.nameRequests.append(question) }
             case .nameResponse:
-                if let question = reader.nameQuestion() { content.nameResponses[question] = reader.nameList() }
+                if let question = reader.lookupQuestion() { content.nameResponses[question] = reader.lookupResult() }
             case .certificateDigest: receiveCertificateDigest(reader.fixed64(), of: sender)
             case .certificateRequest: content.certificateRequest = reader.body
             case .certificateResponse: content.certificates = reader.body
@@ -224,11 +231,11 @@ extension GossipMachine {
                     let record = reader.member(after: head)
                 else { continue }
                 receive(record, from: sender, isTransfer: true)
-            case .override: receive(reader.backendOverride(.override, wall: wall))
+            case .override: receive(reader.backendOverride(.override, wall: wallMilliseconds))
             case .addition:
-                let addition = reader.backendOverride(.addition, wall: wall)
+                let addition = reader.backendOverride(.addition, wall: wallMilliseconds)
                 receive(addition)
-                content.additions &+= addition?.hash ?? 0
+                content.additionsHash &+= addition?.hash ?? 0
             case .healthReports:
                 if let owner = reader.identity(), let healthReports = reader.healthReports() {
                     receive(healthReports, of: owner)
@@ -238,23 +245,23 @@ extension GossipMachine {
         }
         content.isMalformed = reader.isTruncated
         if let slot = table.slot(of: sender.name), table.entries[slot].identity == sender, table.entries[slot].isLive {
-            table.entries[slot].lastHeard = time
+            table.entries[slot].lastSeenAt = time
             if let number = content.protocolNumber { setProtocolNumber(number, of: slot) }
         }
-        spreadMerged(from: sender)
+        gossipMergedChanges(from: sender)
         return content
     }
 
     /// Gossips the changes from a small merge.
     ///
     /// Peers already know most of a large change, or learn it by comparing digests.
-    private mutating func spreadMerged(from sender: MemberIdentity) {
-        guard let changes = merged else { return }
-        merged = nil
+    private mutating func gossipMergedChanges(from sender: MemberIdentity) {
+        guard let changes = mergedChanges else { return }
+        mergedChanges = nil
         let first = table.slot(of: sender.name)
-        for slot in changes.slots where slot == first || changes.slots.count <= Self.mergedMembersMax {
-            spread(slot)
+        for slot in changes.memberSlots where slot == first || changes.memberSlots.count <= Self.maxMergedMembers {
+            enqueueUpdate(slot)
         }
-        for backendOverride in changes.overrides.prefix(Self.mergedUpdatesMax) { spread(backendOverride) }
+        for backendOverride in changes.overrides.prefix(Self.maxMergedUpdates) { enqueueUpdate(backendOverride) }
     }
 }

@@ -3,9 +3,9 @@ extension LinkFailure {
     /// fail.
     fileprivate var failureThreshold: Int {
         switch self {
-        case .streams: 3
-        case .fullPackets: 5
-        case .otherVersion: 1
+        case .tcpBlocked: 3
+        case .largePacketsLost: 5
+        case .ipVersionMismatch: 1
         }
     }
 }
@@ -14,57 +14,60 @@ extension LinkFailure {
 struct LinkState: Sendable {
     /// When the link is checked again.
     var dueAt = Duration.zero
-    private var failures: [LinkFailure: Int] = [:]
+    private var consecutiveFailures: [LinkFailure: Int] = [:]
 
     /// Whether any kind of traffic failed in the last check.
-    var isFailing: Bool { !failures.isEmpty }
+    var isFailing: Bool { !consecutiveFailures.isEmpty }
 
     /// Whether this kind of traffic failed in the last check.
-    func isFailing(_ failure: LinkFailure) -> Bool { failures[failure] != nil }
+    func isFailing(_ failure: LinkFailure) -> Bool { consecutiveFailures[failure] != nil }
 
     /// Whether this kind of traffic counts as blocked.
-    func isBlocked(_ failure: LinkFailure) -> Bool { failures[failure, default: 0] >= failure.failureThreshold }
+    func isBlocked(_ failure: LinkFailure) -> Bool {
+        consecutiveFailures[failure, default: 0] >= failure.failureThreshold
+    }
 
     /// Records whether this type of traffic got through.
     mutating func record(_ failure: LinkFailure, passes: Bool) {
-        failures[failure] = passes ? nil : min(failures[failure, default: 0] + 1, failure.failureThreshold)
+        consecutiveFailures[failure] =
+            passes ? nil : min(consecutiveFailures[failure, default: 0] + 1, failure.failureThreshold)
     }
 }
 
 /// One check of the link to a member: a full packet and a TCP connection, and a small packet if a full one was lost before.
 struct LinkCheck: Sendable {
-    var slot: Int
+    var memberSlot: Int
     var epoch: UInt64
     /// When the packets were sent.
     var startedAt: Duration
     /// The sequence number of the full-size ping.
-    var fullSequence: UInt64
+    var fullPingSequence: UInt64
     /// The sequence number of the small ping, if one was sent.
-    var smallSequence: UInt64?
+    var smallPingSequence: UInt64?
     /// The acknowledged sequence numbers.
-    var acked: Set<UInt64> = []
+    var ackedSequences: Set<UInt64> = []
     /// The TCP exchange, until it has ended; nil also when too many exchanges were in progress.
-    var exchange: UInt64?
+    var exchangeID: UInt64?
     /// Whether the TCP probe succeeded, or nil if not yet known.
     var isTCPAcked: Bool?
 
     /// The timeout for UDP acks.
     private static let packetTimeout = Duration.seconds(1)
 
-    var isFullAcked: Bool { acked.contains(fullSequence) }
+    var isFullAcked: Bool { ackedSequences.contains(fullPingSequence) }
     /// Whether the small packet was acknowledged; nil when there is none.
-    var isSmallAcked: Bool? { smallSequence.map(acked.contains) }
+    var isSmallAcked: Bool? { smallPingSequence.map(ackedSequences.contains) }
 
     /// Whether there is nothing more to wait for.
     func isFinished(at now: Duration, within timeout: Duration) -> Bool {
         let arePacketsOver = isFullAcked && isSmallAcked ?? true || now - startedAt >= Self.packetTimeout
-        return arePacketsOver && exchange == nil || now - startedAt >= timeout
+        return arePacketsOver && exchangeID == nil || now - startedAt >= timeout
     }
 }
 
 /// A ping to one of a member's alternate addresses.
 struct AlternateAddressProbe: Sendable {
-    var slot: Int
+    var memberSlot: Int
     var epoch: UInt64
     var address: PeerAddress
     /// The sequence number, echoed in the ack.
@@ -73,14 +76,14 @@ struct AlternateAddressProbe: Sendable {
 
 /// The running link checks and their findings.
 struct LinkMonitor: Sendable {
-    private static let addressProbesMax = 64
+    private static let maxAddressProbes = 64
     var checks: [LinkCheck] = []
     /// When the last check started.
     var checkedAt: Duration?
     /// Ongoing failures that have been logged, each with the member that it was logged for.
-    var reported: [LinkFailure: MemberIdentity] = [:]
+    var loggedFailures: [LinkFailure: MemberIdentity] = [:]
     /// Members that have been logged as partitioned from this node.
-    var partitioned: Set<MemberIdentity> = []
+    var partitionedMembers: Set<MemberIdentity> = []
     /// When a member last reported that it cannot connect to this node.
     var tcpBlockedAt: Duration?
     /// When unsolicited packets stopped reaching this node, though replies still do.
@@ -89,13 +92,15 @@ struct LinkMonitor: Sendable {
     private var addressProbes: [AlternateAddressProbe] = []
 
     /// Remembers a ping to another address; the oldest one is forgotten when there are too many.
-    mutating func add(_ detour: AlternateAddressProbe) {
-        if addressProbes.count >= Self.addressProbesMax { addressProbes.removeFirst() }
-        addressProbes.append(detour)
+    mutating func add(_ probe: AlternateAddressProbe) {
+        if addressProbes.count >= Self.maxAddressProbes { addressProbes.removeFirst() }
+        addressProbes.append(probe)
     }
 
     /// Removes and returns the ping to another address that a member has acknowledged.
-    mutating func takeAddressProbe(_ sequence: UInt64, of slot: Int) -> AlternateAddressProbe? {
-        addressProbes.firstIndex { $0.sequence == sequence && $0.slot == slot }.map { addressProbes.remove(at: $0) }
+    mutating func takeAddressProbe(_ sequence: UInt64, of memberSlot: Int) -> AlternateAddressProbe? {
+        addressProbes.firstIndex { $0.sequence == sequence && $0.memberSlot == memberSlot }.map {
+            addressProbes.remove(at: $0)
+        }
     }
 }

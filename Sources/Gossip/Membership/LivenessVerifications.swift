@@ -11,7 +11,7 @@ struct LivenessVerifications: Sendable {
     }
 
     private static let capacity = 128
-    private static let triesMax = 3
+    private static let maxTries = 3
     private static let batchSize = 8
     private static let batchInterval = Duration.milliseconds(50)
     private static let retryDelay = Duration.milliseconds(400)
@@ -36,7 +36,7 @@ struct LivenessVerifications: Sendable {
 
     /// Returns the members whose next ping is due, dropping those that are out of attempts or fail `isNeeded`.
     mutating func takeDue(now: Duration, where isNeeded: (Item) -> Bool) -> [Item] {
-        items.removeAll { $0.tries >= Self.triesMax && $0.dueAt <= now || !isNeeded($0) }
+        items.removeAll { $0.tries >= Self.maxTries && $0.dueAt <= now || !isNeeded($0) }
         var taken: [Item] = []
         for index in items.indices where items[index].dueAt <= now {
             items[index].tries += 1

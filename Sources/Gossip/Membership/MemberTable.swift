@@ -12,9 +12,9 @@ struct MemberTable: Sendable {
         /// The sender is dead or has left.
         case gone(Int)
         /// The sender's epoch is older than the known one.
-        case outdated(Int)
+        case olderEpoch(Int)
         /// The sender's epoch is newer than the known one.
-        case newer
+        case newerEpoch
     }
 
     /// The entries, indexed by slot.
@@ -28,58 +28,58 @@ struct MemberTable: Sendable {
     /// A hash over all records that does not depend on their order; a suspect counts as alive.
     private(set) var digest: UInt64 = 0
     /// The slots, sorted by member name.
-    private(set) var sorted: [Int] = [0]
-    private var slots: [String: Int]
-    private var free: [Int] = []
+    private(set) var sortedSlots: [Int] = [0]
+    private var slotsByName: [String: Int]
+    private var freeSlots: [Int] = []
     /// The IP versions that this node can send to.
-    let versions: IPVersions
+    let ipVersions: IPVersions
 
     /// Creates a table that contains only this node.
-    init(local: MemberRecord, versions: IPVersions) {
-        self.versions = versions
-        entries = [MemberEntry(local, now: .zero, versions: versions)]
+    init(local: MemberRecord, ipVersions: IPVersions) {
+        self.ipVersions = ipVersions
+        entries = [MemberEntry(local, now: .zero, versions: ipVersions)]
         entries[0].protocolNumber = GossipProtocol.current
-        slots = [local.identity.name: 0]
+        slotsByName = [local.identity.name: 0]
         refresh(0)
     }
 
     /// The number of known members, including this node.
-    var count: Int { sorted.count }
+    var count: Int { sortedSlots.count }
 
     /// The lowest protocol number of this node and all live members; see ``GossipProtocol``.
     var commonProtocol: UInt8 {
         live.reduce(GossipProtocol.current) { min($0, entries[$1].protocolNumber ?? GossipProtocol.first) }
     }
 
-    func slot(of name: String) -> Int? { slots[name] }
+    func slot(of name: String) -> Int? { slotsByName[name] }
 
     func status(of sender: MemberIdentity) -> SenderStatus {
-        guard let slot = slots[sender.name] else { return .unknown }
+        guard let slot = slotsByName[sender.name] else { return .unknown }
         let epoch = entries[slot].identity.epoch
         if epoch == sender.epoch { return entries[slot].isLive ? .live(slot) : .gone(slot) }
-        return epoch > sender.epoch ? .outdated(slot) : .newer
+        return epoch > sender.epoch ? .olderEpoch(slot) : .newerEpoch
     }
 
     /// The slot of a member whose name has this hash.
     ///
     /// - Complexity: O(members).
     func slot(ofHash hash: UInt64) -> Int? {
-        sorted.first { entries[$0].nameHash == hash }
+        sortedSlots.first { entries[$0].nameHash == hash }
     }
 
     /// Adds a member with a new name and returns its slot.
     mutating func add(_ record: MemberRecord, now: Duration) -> Int {
-        let entry = MemberEntry(record, now: now, versions: versions)
+        let entry = MemberEntry(record, now: now, versions: ipVersions)
         let slot: Int
-        if let reused = free.popLast() {
+        if let reused = freeSlots.popLast() {
             slot = reused
             entries[slot] = entry
         } else {
             slot = entries.count
             entries.append(entry)
         }
-        slots[record.identity.name] = slot
-        sorted.insert(slot, at: position(of: record.identity.name))
+        slotsByName[record.identity.name] = slot
+        sortedSlots.insert(slot, at: position(of: record.identity.name))
         refresh(slot)
         return slot
     }
@@ -90,14 +90,14 @@ struct MemberTable: Sendable {
     mutating func update(_ slot: Int, to record: MemberRecord, now: Duration) {
         let old = entries[slot]
         if old.identity.epoch != record.identity.epoch {
-            var entry = MemberEntry(record, now: now, versions: versions)
-            entry.digestPart = old.digestPart
+            var entry = MemberEntry(record, now: now, versions: ipVersions)
+            entry.digestContribution = old.digestContribution
             entries[slot] = entry
         } else {
             entries[slot].incarnation = record.incarnation
-            entries[slot].use(addressesOf: record, versions: versions)
+            entries[slot].use(addressesOf: record, versions: ipVersions)
             entries[slot].metadata = record.metadata
-            entries[slot].accuser = record.accuser
+            entries[slot].accuserHash = record.accuser
             if old.state != record.state {
                 entries[slot].since = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
                 entries[slot].state = record.state
@@ -108,24 +108,24 @@ struct MemberTable: Sendable {
     }
 
     /// Removes a member other than this node.
-    mutating func forget(_ slot: Int) {
-        guard slot > 0, !entries[slot].isForgotten else { return }
+    mutating func purge(_ slot: Int) {
+        guard slot > 0, !entries[slot].isPurged else { return }
         let name = entries[slot].identity.name
-        digest &-= entries[slot].digestPart
-        entries[slot].digestPart = 0
-        entries[slot].isForgotten = true
+        digest &-= entries[slot].digestContribution
+        entries[slot].digestContribution = 0
+        entries[slot].isPurged = true
         entries[slot].healthReports = HealthReportTable()
-        slots[name] = nil
-        sorted.removeAll { $0 == slot }
-        free.append(slot)
+        slotsByName[name] = nil
+        sortedSlots.removeAll { $0 == slot }
+        freeSlots.append(slot)
         setLive(slot, false)
     }
 
     /// Slots of members that are dead or have left.
-    var gone: [Int] { sorted.filter { !entries[$0].isLive } }
+    var gone: [Int] { sortedSlots.filter { !entries[$0].isLive } }
 
     /// The member that has been dead or gone for longest.
-    var longestGone: Int? { gone.filter { $0 > 0 }.min { entries[$0].since < entries[$1].since } }
+    var longestGoneSlot: Int? { gone.filter { $0 > 0 }.min { entries[$0].since < entries[$1].since } }
 
     /// Updates the digest and the list of live members.
     private mutating func refresh(_ slot: Int) {
@@ -133,8 +133,8 @@ struct MemberTable: Sendable {
         let phase: UInt64 = entry.state == .dead ? 1 : entry.state == .left ? 2 : 0
         var part = HashMixer.combine(entry.nameHash, entry.identity.epoch)
         part = HashMixer.combine(part, entry.incarnation &<< 2 | phase)
-        digest = digest &- entry.digestPart &+ part
-        entries[slot].digestPart = part
+        digest = digest &- entry.digestContribution &+ part
+        entries[slot].digestContribution = part
         setLive(slot, entry.isLive)
     }
 
@@ -151,5 +151,5 @@ struct MemberTable: Sendable {
     }
 
     /// The position of a name in ``sorted``, or the one to insert it at.
-    private func position(of name: String) -> Int { sorted.partitionPoint { entries[$0].identity.name >= name } }
+    private func position(of name: String) -> Int { sortedSlots.partitionPoint { entries[$0].identity.name >= name } }
 }

@@ -11,11 +11,11 @@ struct Probe: Sendable {
         /// Followed by `tcp`.
         case indirect
         /// Waiting for the TCP probe, the last attempt.
-        case stream
+        case tcp
     }
 
     /// The slot of the member that is probed.
-    var slot: Int
+    var memberSlot: Int
     /// The epoch of that member.
     var epoch: UInt64
     /// The sequence number, echoed in acks.
@@ -24,18 +24,18 @@ struct Probe: Sendable {
     var deadline: Duration
     var stage = Stage.direct
     /// The number of members that were asked to ping.
-    var helpers = 0
+    var indirectProberCount = 0
     /// The number of indirect probers that got no ack.
-    var nacks = 0
+    var nackCount = 0
     /// The TCP exchange of the TCP probe.
-    var exchange: UInt64?
+    var exchangeID: UInt64?
 }
 
 /// A ping sent for another member.
 struct RelayedProbe: Sendable {
     /// The sequence number of this node's ping to the target.
     var sequence: UInt64
-    var slot: Int
+    var memberSlot: Int
     /// The requester's sequence number, echoed in the response to it.
     var originalSequence: UInt64
     var requester: PeerAddress

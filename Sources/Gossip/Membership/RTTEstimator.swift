@@ -3,8 +3,8 @@ struct RTTEstimator: Sendable {
     private static let capacity = 100
     private let range: ClosedRange<Duration>
     private var samples: [Duration] = []
-    private var next = 0
-    private var cached: Duration?
+    private var nextSampleIndex = 0
+    private var cachedTimeout: Duration?
 
     /// Creates an estimator whose timeout is clamped to `range`.
     init(range: ClosedRange<Duration>) {
@@ -13,12 +13,12 @@ struct RTTEstimator: Sendable {
 
     mutating func record(_ sample: Duration) {
         guard sample >= .zero else { return }
-        cached = nil
+        cachedTimeout = nil
         if samples.count < Self.capacity {
             samples.append(sample)
         } else {
-            samples[next] = sample
-            next = (next + 1) % Self.capacity
+            samples[nextSampleIndex] = sample
+            nextSampleIndex = (nextSampleIndex + 1) % Self.capacity
         }
     }
 
@@ -26,7 +26,7 @@ struct RTTEstimator: Sendable {
     ///
     /// With 100 samples, the 99th percentile is the second largest.
     mutating func timeout() -> Duration {
-        if let cached { return cached }
+        if let cachedTimeout { return cachedTimeout }
         guard !samples.isEmpty else { return range.upperBound }
         var first = Duration.zero
         var second = Duration.zero
@@ -40,7 +40,7 @@ struct RTTEstimator: Sendable {
         }
         let percentile = samples.count < Self.capacity ? first : second
         let timeout = Swift.min(range.upperBound, Swift.max(range.lowerBound, percentile * 3))
-        cached = timeout
+        cachedTimeout = timeout
         return timeout
     }
 }

@@ -1,30 +1,30 @@
 /// A suspect's time to refute; it shrinks with each independent accusation (Lifeguard, LHA-Suspicion).
 struct Suspicion: Sendable {
-    let slot: Int
+    let memberSlot: Int
     let epoch: UInt64
     /// The suspected incarnation.
     var incarnation: UInt64
     /// When the first accusation came.
     var startedAt: Duration
     /// Hashes of the accusers' names.
-    private(set) var accusers: [UInt64]
+    private(set) var accuserHashes: [UInt64]
     /// When the suspect is declared dead.
     var deadline = Duration.zero
 
-    init(slot: Int, epoch: UInt64, incarnation: UInt64, accuser: UInt64, now: Duration) {
-        self.slot = slot
+    init(memberSlot: Int, epoch: UInt64, incarnation: UInt64, accuser: UInt64, now: Duration) {
+        self.memberSlot = memberSlot
         self.epoch = epoch
         self.incarnation = incarnation
         startedAt = now
-        accusers = [accuser]
+        accuserHashes = [accuser]
     }
 
     /// Adds an accuser's name hash.
     ///
     /// Returns false for a duplicate, or if there are already `max` confirmations.
     mutating func confirm(by accuser: UInt64, max: Int) -> Bool {
-        guard accusers.count <= max, !accusers.contains(accuser) else { return false }
-        accusers.append(accuser)
+        guard accuserHashes.count <= max, !accuserHashes.contains(accuser) else { return false }
+        accuserHashes.append(accuser)
         return true
     }
 
@@ -32,9 +32,9 @@ struct Suspicion: Sendable {
     ///
     /// C is the number of accusations after the first, and K the number that yields the minimum. If K is 0, the result
     /// is the minimum. The timeout is measured from the first accusation.
-    static func timeout(confirmations: Int, enough: Int, range: ClosedRange<Duration>) -> Duration {
-        guard enough > 0 else { return range.lowerBound }
-        let share = Logarithm.binary(confirmations + 1) / Logarithm.binary(enough + 1)
+    static func timeout(confirmations: Int, requiredCount: Int, range: ClosedRange<Duration>) -> Duration {
+        guard requiredCount > 0 else { return range.lowerBound }
+        let share = Logarithm.binary(confirmations + 1) / Logarithm.binary(requiredCount + 1)
         return max(range.lowerBound, range.upperBound - (range.upperBound - range.lowerBound) * share)
     }
 }

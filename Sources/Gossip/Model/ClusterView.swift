@@ -12,7 +12,7 @@ package struct ClusterView: Sendable, Equatable {
         /// Whether this node cannot reach the member over UDP or TCP, though other members can.
         package var isPartitioned: Bool
         /// The types of traffic that do not reach the member.
-        package var blocked: [LinkFailure]
+        package var linkFailures: [LinkFailure]
         /// The member's ``GossipProtocol`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
         /// The monotonic time at which the member died or left, or nil while it is live.
@@ -26,7 +26,7 @@ package struct ClusterView: Sendable, Equatable {
             metadata: MemberMetadata,
             isTCPOnly: Bool = false,
             isPartitioned: Bool = false,
-            blocked: [LinkFailure] = [],
+            linkFailures: [LinkFailure] = [],
             protocolNumber: UInt8? = nil,
             goneSince: Duration? = nil
         ) {
@@ -37,7 +37,7 @@ package struct ClusterView: Sendable, Equatable {
             self.metadata = metadata
             self.isTCPOnly = isTCPOnly
             self.isPartitioned = isPartitioned
-            self.blocked = blocked
+            self.linkFailures = linkFailures
             self.protocolNumber = protocolNumber
             self.goneSince = goneSince
         }
@@ -70,5 +70,5 @@ package struct ClusterView: Sendable, Equatable {
     }
 
     /// The live members, the node itself included.
-    package var live: [Member] { members.filter(\.isLive) }
+    package var liveMembers: [Member] { members.filter(\.isLive) }
 }

@@ -36,7 +36,7 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
     /// The members, this node included, by name.
     package var members: [Member]
     /// The number of paths on which both UDP and TCP work.
-    package var passing: Int
+    package var workingPathCount: Int
     /// The failed or undetermined paths from members that responded.
-    package var failures: [Path]
+    package var failedPaths: [Path]
 }

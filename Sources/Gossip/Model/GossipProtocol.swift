@@ -14,15 +14,15 @@ package enum GossipProtocol {
     /// certificate sharing and peer queries, and 7 peer queries with a topic.
     package static let current: UInt8 = 7
     /// The first version that supports connectivity surveys.
-    static let paths: UInt8 = 3
+    static let connectivitySurveys: UInt8 = 3
     /// The first version that supports ``BackendOverride/Kind/addition``.
-    package static let additions: UInt8 = 4
+    package static let backendAdditions: UInt8 = 4
     /// The first version that supports peer DNS lookups.
-    static let names: UInt8 = 5
+    static let peerLookups: UInt8 = 5
     /// The first version that supports ``PeerQuery``.
-    package static let inquiries: UInt8 = 6
+    package static let peerQueries: UInt8 = 6
     /// The first version that supports certificate sharing.
     package static let certificates: UInt8 = 6
     /// The first version that supports peer queries with a topic, such as bans.
-    package static let topics: UInt8 = 7
+    package static let queryTopics: UInt8 = 7
 }

@@ -42,23 +42,23 @@ package struct LoadReport: Sendable, Equatable {
     /// One client's connection count at the member, for connection limits.
     package struct ClientCount: Sendable, Equatable {
         package var key: ClientCountKey
-        /// The client's connections at this member, capped at ``countMax``.
+        /// The client's connections at this member, capped at ``maxCount``.
         package var count: UInt32
         /// Whether the member requests the other members' counts.
         package var wantsCounts: Bool
 
         /// The highest count on the wire, which exceeds any limit.
-        package static let countMax: UInt32 = 1 << 24
+        package static let maxCount: UInt32 = 1 << 24
 
         package init(key: ClientCountKey, count: UInt32, wantsCounts: Bool) {
             self.key = key
-            self.count = min(count, Self.countMax)
+            self.count = min(count, Self.maxCount)
             self.wantsCounts = wantsCounts
         }
     }
 
     /// The minimum time for which a reachable member keeps reporting a backend after removing it.
-    package static let removedBackendReportTime = Duration.milliseconds(800) * (RollingUpdateTable.zerosSentMax - 1)
+    package static let removedBackendReportTime = Duration.milliseconds(800) * (RollingUpdateTable.maxZerosSent - 1)
 
     /// In-flight counts by backend.
     package var counts: [BackendCount]

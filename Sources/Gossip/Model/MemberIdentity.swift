@@ -25,30 +25,30 @@ package struct MemberIdentity: Hashable, Sendable, Comparable {
 /// it for an incumbent. Release `a74541a` may start with any epoch, so with such a newcomer this mistake still happens
 /// one time in eight.
 extension MemberIdentity {
-    private static let reclaimMultiple: UInt64 = 8
+    private static let reclaimEpochMultiple: UInt64 = 8
     /// The number of epochs that a node may choose from: two nodes that take one name back at the same time need different ones.
-    private static let reclaimChoices: UInt64 = 64
+    private static let reclaimEpochCount: UInt64 = 64
     /// How far a reclaiming epoch may be ahead of the newcomer's, in milliseconds.
     ///
     /// The older node may have reclaimed the name from other newcomers in the meantime.
-    private static let distanceMax: UInt64 = 10_000
+    private static let maxReclaimEpochGap: UInt64 = 10_000
 
     /// The epoch of a process that begins at a moment, in milliseconds since 1970.
     package static func epoch(beginningAt milliseconds: UInt64) -> UInt64 {
-        milliseconds.isMultiple(of: reclaimMultiple) ? milliseconds + 1 : milliseconds
+        milliseconds.isMultiple(of: reclaimEpochMultiple) ? milliseconds + 1 : milliseconds
     }
 
     /// The identity with which the older node takes its name back from this newcomer; `random` is any number.
     package func reclaimingIdentity(random: UInt64) -> MemberIdentity {
         MemberIdentity(
             name: name,
-            epoch: (epoch / Self.reclaimMultiple + 1 + random % Self.reclaimChoices) * Self.reclaimMultiple
+            epoch: (epoch / Self.reclaimEpochMultiple + 1 + random % Self.reclaimEpochCount) * Self.reclaimEpochMultiple
         )
     }
 
     /// Whether this is the older node, which has taken its name back from `newcomer` or from one that began soon after it.
     package func hasReclaimedName(from newcomer: MemberIdentity) -> Bool {
-        epoch.isMultiple(of: Self.reclaimMultiple) && epoch > newcomer.epoch
-            && epoch - newcomer.epoch <= Self.distanceMax
+        epoch.isMultiple(of: Self.reclaimEpochMultiple) && epoch > newcomer.epoch
+            && epoch - newcomer.epoch <= Self.maxReclaimEpochGap
     }
 }

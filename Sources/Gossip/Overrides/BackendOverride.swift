@@ -43,7 +43,7 @@ package struct BackendOverride: Sendable, Hashable {
 
     /// The ``Property/presence`` value of a backend that was removed from its pool.
     package static let removed = UInt32.max
-    private static let weightMax: UInt32 = 256
+    private static let maxWeight: UInt32 = 256
 
     package var subject: Subject
     /// The overriding value.
@@ -134,7 +134,7 @@ extension BackendOverride {
         case (.override, let tag):
             guard let known = Property(rawValue: tag), known.kind == .override else { return nil }
             property = known
-        case (.addition, 0): guard code.number ?? 0 <= Self.weightMax else { return nil }
+        case (.addition, 0): guard code.number ?? 0 <= Self.maxWeight else { return nil }
         case (.addition, 1):
             guard code.number == 1 else { return nil }
             value = Self.removed

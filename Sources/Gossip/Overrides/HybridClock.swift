@@ -1,15 +1,15 @@
 /// The hybrid logical clock that orders overrides: the later of the wall clock and the latest observed timestamp.
 ///
-/// Timestamps more than ``skewMax`` ahead of the local wall clock are ignored, so one fast clock cannot advance the
+/// Timestamps more than ``maxSkew`` ahead of the local wall clock are ignored, so one fast clock cannot advance the
 /// others.
 struct HybridClock: Sendable {
     /// How far a remote timestamp may be ahead of the local wall clock, in milliseconds.
-    static let skewMax: UInt64 = 3_600_000
+    static let maxSkew: UInt64 = 3_600_000
     private var last = HybridTime(milliseconds: 0)
 
     /// Returns a timestamp later than all previous ones and than `earlier`, if given.
     mutating func next(wall: UInt64, after earlier: HybridTime?) -> HybridTime {
-        let floor = HybridTime(milliseconds: min(wall, PayloadFormat.millisecondsMax))
+        let floor = HybridTime(milliseconds: min(wall, PayloadFormat.maxMilliseconds))
         let timestamp = max(floor, Self.successor(of: last))
         // The new override must win over an earlier one with a timestamp far ahead, without moving the clock there.
         if let earlier, earlier >= timestamp { return Self.successor(of: earlier) }
@@ -19,7 +19,7 @@ struct HybridClock: Sendable {
 
     /// Advances the clock to a remote timestamp, or returns false if that is too far ahead.
     mutating func observe(_ timestamp: HybridTime, wall: UInt64) -> Bool {
-        guard timestamp.milliseconds <= wall &+ Self.skewMax else { return false }
+        guard timestamp.milliseconds <= wall &+ Self.maxSkew else { return false }
         last = max(last, timestamp)
         return true
     }

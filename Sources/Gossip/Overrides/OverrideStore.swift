@@ -7,7 +7,7 @@ struct OverrideStore: Sendable {
         /// The override is now the current one for its subject.
         case stored
         /// The override is a duplicate, or older than the stored one.
-        case known
+        case duplicateOrStale
         /// The override expired or was cleared longer ago than the retention period.
         case expired
         case rejected
@@ -17,21 +17,21 @@ struct OverrideStore: Sendable {
     private(set) var all: [BackendOverride] = []
     private var digests: [BackendOverride.Kind: UInt64] = [:]
     /// The wall-clock time at which the next override expires or is purged.
-    private(set) var nextChange: UInt64?
-    private let max: Int
+    private(set) var nextExpiryAt: UInt64?
+    private let maxCount: Int
     private let retention: UInt64
     /// The wall clock at the last call of ``expire(wall:)``.
     private var lastExpiryCheck: UInt64 = 0
     /// The last result of ``takeActive(wall:)``, or nil before the first call.
-    private var published: [BackendOverride]?
+    private var lastPublished: [BackendOverride]?
     /// Whether the active overrides may have changed since they were last published.
     private var needsPublish = true
     /// Whether the files on disk may differ from ``all``.
     private var isUnsaved = false
 
     /// Creates a store for up to `max` overrides of each kind, keeping inactive ones for `retention` milliseconds.
-    init(max: Int, retention: UInt64) {
-        self.max = max
+    init(maxCount: Int, retention: UInt64) {
+        self.maxCount = maxCount
         self.retention = retention
     }
 
@@ -49,7 +49,7 @@ struct OverrideStore: Sendable {
     mutating func store(_ backendOverride: BackendOverride, wall: UInt64, isRestored: Bool = false) -> Outcome {
         let index = index(of: backendOverride.subject)
         if index < all.count, all[index].subject == backendOverride.subject {
-            guard backendOverride.wins(over: all[index]) else { return .known }
+            guard backendOverride.wins(over: all[index]) else { return .duplicateOrStale }
             digests[backendOverride.kind, default: 0] &-= all[index].hash
             all[index] = backendOverride
         } else {
@@ -61,7 +61,7 @@ struct OverrideStore: Sendable {
             all.insert(backendOverride, at: self.index(of: backendOverride.subject))
         }
         digests[backendOverride.kind, default: 0] &+= backendOverride.hash
-        schedule(backendOverride, wall: wall)
+        scheduleExpiry(backendOverride, wall: wall)
         needsPublish = true
         if !isRestored { isUnsaved = true }
         return .stored
@@ -72,8 +72,8 @@ struct OverrideStore: Sendable {
         // The wall clock was set back, so overrides that had expired may be active again.
         let hasGoneBack = wall < lastExpiryCheck
         lastExpiryCheck = wall
-        guard hasGoneBack || nextChange.map({ $0 <= wall }) ?? false else { return }
-        nextChange = nil
+        guard hasGoneBack || nextExpiryAt.map({ $0 <= wall }) ?? false else { return }
+        nextExpiryAt = nil
         needsPublish = true
         var rest: [BackendOverride] = []
         for backendOverride in all {
@@ -82,7 +82,7 @@ struct OverrideStore: Sendable {
                 isUnsaved = true
             } else {
                 rest.append(backendOverride)
-                schedule(backendOverride, wall: wall)
+                scheduleExpiry(backendOverride, wall: wall)
             }
         }
         all = rest
@@ -93,8 +93,8 @@ struct OverrideStore: Sendable {
         guard needsPublish else { return nil }
         needsPublish = false
         let now = all.filter { !$0.isInactive(wall: wall) }
-        guard now != published else { return nil }
-        published = now
+        guard now != lastPublished else { return nil }
+        lastPublished = now
         return now
     }
 
@@ -114,15 +114,15 @@ struct OverrideStore: Sendable {
         return backendOverride.value == nil ? backendOverride.time.milliseconds.saturatingAdd(retention) : nil
     }
 
-    private mutating func schedule(_ backendOverride: BackendOverride, wall: UInt64) {
+    private mutating func scheduleExpiry(_ backendOverride: BackendOverride, wall: UInt64) {
         for moment in [backendOverride.expiry, purgeTime(of: backendOverride)] {
             guard let moment, moment > wall else { continue }
-            nextChange = Swift.min(nextChange ?? moment, moment)
+            nextExpiryAt = Swift.min(nextExpiryAt ?? moment, moment)
         }
     }
 
     private func hasRoom(for kind: BackendOverride.Kind) -> Bool {
-        all.count < max || all.count { $0.kind == kind } < max
+        all.count < maxCount || all.count { $0.kind == kind } < maxCount
     }
 
     /// Evicts the oldest inactive override of a kind.

@@ -6,9 +6,9 @@ struct PeerResolver: Sendable {
     /// The number of members queried concurrently.
     static let concurrentMembers = 3
     /// The maximum number of members queried for one name.
-    private static let membersMax = 9
+    private static let maxMembers = 9
     /// The maximum number of names per request.
-    private static let questionsMax = 1_024
+    private static let maxQuestions = 1_024
     /// How long names are collected before the first member is asked.
     private static let batchDelay = Duration.milliseconds(10)
     /// How long to wait before querying other members.
@@ -17,23 +17,25 @@ struct PeerResolver: Sendable {
     private static let timeout = Duration.seconds(1)
 
     /// The questions of the current search, each with the most recent answer so far.
-    private var open: [(question: PeerLookupResult.Question, best: PeerLookupResult?)] = []
-    private var waiting: [PeerLookupResult.Question] = []
+    private var activeLookups: [(question: PeerLookupResult.Question, best: PeerLookupResult?)] = []
+    private var queuedQuestions: [PeerLookupResult.Question] = []
     /// Hashes of the names of the members that were asked in the current search.
-    private var queried: Set<UInt64> = []
+    private var queriedMembers: Set<UInt64> = []
     /// The queried members that have not responded yet.
-    private var pending: Set<UInt64> = []
+    private var pendingMembers: Set<UInt64> = []
     /// The number of the current search, by which late answers to earlier ones are recognized.
     private(set) var searchID = 0
     /// When the next step is due; nil when there is nothing to do, or only an answer to wait for.
     private(set) var dueAt: Duration?
 
-    var questions: [PeerLookupResult.Question] { open.map(\.question) }
+    var questions: [PeerLookupResult.Question] { activeLookups.map(\.question) }
 
     /// Adds a question for the next search, unless it is being asked already.
     mutating func add(_ question: PeerLookupResult.Question, now: Duration) {
-        guard !waiting.contains(question), !open.contains(where: { $0.question == question }) else { return }
-        waiting.append(question)
+        guard !queuedQuestions.contains(question), !activeLookups.contains(where: { $0.question == question }) else {
+            return
+        }
+        queuedQuestions.append(question)
         if dueAt == nil { dueAt = now + Self.batchDelay }
     }
 
@@ -41,24 +43,26 @@ struct PeerResolver: Sendable {
     ///
     /// - Returns: These questions, each with its most recent answer.
     mutating func takeResolved() -> [(question: PeerLookupResult.Question, list: PeerLookupResult)] {
-        let found = open.compactMap { item in item.best.map { (question: item.question, list: $0) } }
-        open.removeAll { $0.best != nil }
-        if open.isEmpty {
-            open = waiting.prefix(Self.questionsMax).map { ($0, nil) }
-            waiting.removeFirst(open.count)
-            (queried, pending) = ([], [])
+        let found = activeLookups.compactMap { item in item.best.map { (question: item.question, list: $0) } }
+        activeLookups.removeAll { $0.best != nil }
+        if activeLookups.isEmpty {
+            activeLookups = queuedQuestions.prefix(Self.maxQuestions).map { ($0, nil) }
+            queuedQuestions.removeFirst(activeLookups.count)
+            (queriedMembers, pendingMembers) = ([], [])
             searchID += 1
         }
         dueAt = nil
         return found
     }
 
-    func canQuery(_ member: UInt64) -> Bool { queried.count < Self.membersMax && !queried.contains(member) }
+    func canQuery(_ member: UInt64) -> Bool {
+        queriedMembers.count < Self.maxMembers && !queriedMembers.contains(member)
+    }
 
     /// Records that a member was asked in the current search.
     mutating func markQueried(_ member: UInt64, now: Duration) {
-        queried.insert(member)
-        pending.insert(member)
+        queriedMembers.insert(member)
+        pendingMembers.insert(member)
         dueAt = now + Self.timeout
     }
 
@@ -71,23 +75,23 @@ struct PeerResolver: Sendable {
         in searchID: Int,
         now: Duration
     ) {
-        guard searchID == self.searchID, pending.remove(member) != nil else { return }
-        for index in open.indices {
-            guard let list = lists[open[index].question] else { continue }
-            if open[index].best.map({ list.age < $0.age }) ?? true { open[index].best = list }
+        guard searchID == self.searchID, pendingMembers.remove(member) != nil else { return }
+        for index in activeLookups.indices {
+            guard let list = lists[activeLookups[index].question] else { continue }
+            if activeLookups[index].best.map({ list.age < $0.age }) ?? true { activeLookups[index].best = list }
         }
         // After the timeout, any late answer triggers the next step.
-        if pending.isEmpty || dueAt == nil { dueAt = now }
+        if pendingMembers.isEmpty || dueAt == nil { dueAt = now }
     }
 
     /// Ends the current search if no answer is awaited any more; for when there is no other member to ask.
     ///
     /// - Returns: The questions that remain without an answer.
-    mutating func giveUp(now: Duration) -> [PeerLookupResult.Question] {
-        guard pending.isEmpty else { return [] }
+    mutating func abandonSearch(now: Duration) -> [PeerLookupResult.Question] {
+        guard pendingMembers.isEmpty else { return [] }
         let questions = questions
-        open = []
-        dueAt = waiting.isEmpty ? nil : now
+        activeLookups = []
+        dueAt = queuedQuestions.isEmpty ? nil : now
         return questions
     }
 }

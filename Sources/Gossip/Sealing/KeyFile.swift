@@ -3,13 +3,13 @@ import Base
 /// Parses key files, which have one base64 key per line, the sealing key first, and `#` comments.
 package enum KeyFile {
     /// The maximum file size in bytes.
-    package static let sizeMax = 64 << 10
+    package static let maxSize = 64 << 10
 
     /// Parses a key file, throwing all of its errors together.
     ///
     /// `file` is the name used in error messages.
     package static func read(_ bytes: [UInt8], file: String) throws(KeyFileError) -> KeyRing {
-        guard bytes.count <= sizeMax else {
+        guard bytes.count <= maxSize else {
             throw KeyFileError(file: file, issues: [.init(line: nil, problem: .tooLarge)])
         }
         var keys: [ClusterKey] = []
@@ -26,8 +26,8 @@ package enum KeyFile {
                 if let earlier = lines[key.id] {
                     let isSame = keys.contains(key)
                     failures.append(.init(line: number, problem: isSame ? .duplicate(earlier) : .idCollision(earlier)))
-                } else if keys.count == KeyRing.keysMax {
-                    failures.append(.init(line: number, problem: .tooMany))
+                } else if keys.count == KeyRing.maxKeys {
+                    failures.append(.init(line: number, problem: .tooManyKeys))
                     throw KeyFileError(file: file, issues: failures)
                 } else {
                     keys.append(key)
@@ -50,7 +50,7 @@ package enum KeyFile {
         guard let bytes = Base64.decode(Array(text)) else { return .failure(.notBase64(characters: text.count)) }
         guard let key = ClusterKey(bytes: bytes) else { return .failure(.wrongSize(bytes: bytes.count)) }
         // A key of equal bytes comes from an example, not from a random generator.
-        guard bytes.contains(where: { $0 != bytes[0] }) else { return .failure(.trivial) }
+        guard bytes.contains(where: { $0 != bytes[0] }) else { return .failure(.weakKey) }
         return .success(key)
     }
 

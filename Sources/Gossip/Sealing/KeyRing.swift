@@ -8,20 +8,20 @@ package struct KeyRing: Sendable, Equatable {
     /// The maximum number of keys.
     ///
     /// A rotation needs two.
-    package static let keysMax = 16
+    package static let maxKeys = 16
 
     /// The keys, sealing key first.
     ///
     /// Never empty, and all IDs are distinct.
     package let keys: [ClusterKey]
 
-    /// Creates a ring, or returns nil if `keys` is empty, exceeds ``keysMax`` or has duplicate IDs.
+    /// Creates a ring, or returns nil if `keys` is empty, exceeds ``maxKeys`` or has duplicate IDs.
     package init?(_ keys: [ClusterKey]) {
-        guard (1...Self.keysMax).contains(keys.count), Set(keys.map(\.id)).count == keys.count else { return nil }
+        guard (1...Self.maxKeys).contains(keys.count), Set(keys.map(\.id)).count == keys.count else { return nil }
         self.keys = keys
     }
 
-    package var sealing: ClusterKey { keys[0] }
+    package var sealingKey: ClusterKey { keys[0] }
 
     package subscript(_ id: KeyID) -> ClusterKey? {
         keys.first { $0.id == id }
@@ -38,7 +38,7 @@ package enum ClusterSecurity: Sendable, Equatable {
     /// The ID of the sealing key, or nil in insecure mode.
     package var keyID: KeyID? {
         switch self {
-        case .sealed(let ring): ring.sealing.id
+        case .sealed(let ring): ring.sealingKey.id
         case .insecure: nil
         }
     }

@@ -24,52 +24,52 @@ package enum PacketOpenResult: Sendable, Equatable {
 /// one failed decryption, and leaves no state behind.
 package struct PacketOpener: Sendable {
     /// The maximum number of senders with replay state, four times the member limit.
-    package static let sendersMax = 4_096
+    package static let maxSenders = 4_096
 
-    private var local: MemberIdentity
+    private var localIdentity: MemberIdentity
     private let context: SealContext
-    private let frameMax: Int
+    private let maxFrame: Int
     private var security: ClusterSecurity
     private var senders: SenderTable
     /// The arrival time of the packet being opened, or nil if it is not checked.
     private var now: Duration?
 
-    /// Creates an opener that accepts TCP payloads of up to `transferMax` bytes and tracks up to `sendersMax` senders.
+    /// Creates an opener that accepts TCP payloads of up to `maxTransfer` bytes and tracks up to `maxSenders` senders.
     ///
     /// UDP packets from this node itself are rejected. Its TCP requests and responses are accepted, since they reveal
     /// that an address is local.
     package init(
-        local: MemberIdentity,
+        localIdentity: MemberIdentity,
         cluster: String,
         security: ClusterSecurity,
-        transferMax: Int,
-        sendersMax: Int = PacketOpener.sendersMax
+        maxTransfer: Int,
+        maxSenders: Int = PacketOpener.maxSenders
     ) {
-        self.local = local
+        self.localIdentity = localIdentity
         self.context = SealContext(cluster: cluster)
-        self.frameMax = PacketSealer.frameMax(transferMax: transferMax)
+        self.maxFrame = PacketSealer.maxFrame(maxTransfer: maxTransfer)
         self.security = security
-        self.senders = SenderTable(sizeMax: sendersMax)
+        self.senders = SenderTable(maxSize: maxSenders)
     }
 
     package var senderCount: Int { senders.count }
 
     /// Switches to a new identity of this node, keeping the replay state.
-    package mutating func begin(as local: MemberIdentity) {
-        self.local = local
+    package mutating func restart(as local: MemberIdentity) {
+        self.localIdentity = local
     }
 
     /// Replaces the keys, keeping the replay state.
     package mutating func replaceKeys(_ ring: KeyRing) {
         security = .sealed(ring)
-        senders.forgetKeys()
+        senders.clearDerivedKeys()
     }
 
     /// Opens a UDP packet.
     ///
     /// If `now` is given, a packet that arrives long after newer ones is rejected as a replay.
-    package mutating func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult {
-        guard bytes.count <= PacketSealer.packetMax else { return .dropped(.oversized) }
+    package mutating func openPacket(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult {
+        guard bytes.count <= PacketSealer.maxPacket else { return .dropped(.oversized) }
         self.now = now
         defer { self.now = nil }
         return open(bytes, as: .packet, respondingTo: nil)
@@ -78,27 +78,27 @@ package struct PacketOpener: Sendable {
     /// Opens a request frame, given without its length prefix.
     ///
     /// The response must be bound to the returned message ID.
-    package mutating func request(_ bytes: [UInt8]) -> PacketOpenResult {
-        guard bytes.count <= frameMax else { return .dropped(.oversized) }
+    package mutating func openRequest(_ bytes: [UInt8]) -> PacketOpenResult {
+        guard bytes.count <= maxFrame else { return .dropped(.oversized) }
         return open(bytes, as: .request, respondingTo: nil)
     }
 
     /// Opens a response frame, given without its length prefix, which must be bound to `request`.
-    package mutating func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
-        guard bytes.count <= frameMax else { return .dropped(.oversized) }
+    package mutating func openResponse(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
+        guard bytes.count <= maxFrame else { return .dropped(.oversized) }
         return open(bytes, as: .response, respondingTo: request)
     }
 
     /// Checks a frame's header, so that an invalid frame can be dropped without reading all of it.
     ///
-    /// `bytes` is the whole frame or at least ``SealHeader/sizeMax`` bytes. A response must be bound to `request`.
+    /// `bytes` is the whole frame or at least ``SealHeader/maxSize`` bytes. A response must be bound to `request`.
     ///
     /// - Returns: The reason to drop the frame, or nil if it may be valid.
     package func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?)
         -> PacketDropReason?
     {
         do throws(PacketDropReason) {
-            _ = try admit(bytes, as: kind, respondingTo: request)
+            _ = try validateHeader(bytes, as: kind, respondingTo: request)
             return nil
         } catch {
             return error
@@ -109,7 +109,7 @@ package struct PacketOpener: Sendable {
         -> PacketOpenResult
     {
         do throws(PacketDropReason) {
-            let (header, size, key) = try admit(bytes, as: kind, respondingTo: request)
+            let (header, size, key) = try validateHeader(bytes, as: kind, respondingTo: request)
             let mark = SealedMessageID(sender: header.sender, counter: header.counter)
             guard let key else { return .opened(payload: Array(bytes[size...]), kind: header.kind, mark: mark) }
             guard bytes.count >= size + SealHeader.tagSize else { throw .malformed }
@@ -117,7 +117,7 @@ package struct PacketOpener: Sendable {
             let isLatest = header.sender.epoch == latest
             let derived =
                 (isLatest ? senders[header.sender.name]?.keys[key.id] : nil)
-                ?? SealCipher.key(key, sender: header.sender)
+                ?? SealCipher.deriveKey(key, sender: header.sender)
             let authentic = context.bytes(header.kind, respondingTo: request) + bytes[..<size]
             guard
                 let payload = SealCipher.open(bytes[size...], key: derived, header: header, authenticating: authentic)
@@ -125,7 +125,7 @@ package struct PacketOpener: Sendable {
             if let latest, header.sender.epoch < latest {
                 return .superseded(header.sender, newest: MemberIdentity(name: header.sender.name, epoch: latest))
             }
-            senders.mark(header, key: derived, now: now)
+            senders.markSeen(header, key: derived, now: now)
             return .opened(payload: payload, kind: header.kind, mark: mark)
         } catch {
             return .dropped(error)
@@ -133,7 +133,7 @@ package struct PacketOpener: Sendable {
     }
 
     /// All checks that need no cryptography.
-    private func admit(
+    private func validateHeader(
         _ bytes: [UInt8],
         as kind: SealKind,
         respondingTo request: SealedMessageID?
@@ -144,12 +144,12 @@ package struct PacketOpener: Sendable {
         case .insecure:
             guard !header.isSealed else { throw .unknownKey }
             guard header.key == context.checksum(header.kind, respondingTo: request) else { throw .badSeal }
-            guard header.sender != local || kind != .packet else { throw .fromSelf }
+            guard header.sender != localIdentity || kind != .packet else { throw .fromSelf }
             return (header, size, nil)
         case .sealed(let ring):
             guard header.isSealed else { throw .unsealed }
             guard let key = ring[header.key] else { throw .unknownKey }
-            guard header.sender != local || kind != .packet else { throw .fromSelf }
+            guard header.sender != localIdentity || kind != .packet else { throw .fromSelf }
             if let senderState = senders[header.sender.name], senderState.epoch == header.sender.epoch,
                 !senderState.isFresh(header.kind, header.counter, now: now)
             {
@@ -162,6 +162,6 @@ package struct PacketOpener: Sendable {
     /// The latest epoch of a name, as far as this node knows.
     private func latestEpoch(of name: String) -> UInt64? {
         let heard = senders[name]?.epoch
-        return name == local.name ? max(heard ?? 0, local.epoch) : heard
+        return name == localIdentity.name ? max(heard ?? 0, localIdentity.epoch) : heard
     }
 }

@@ -3,13 +3,13 @@ import Cryptography
 /// The additional authenticated data (AAD) of every payload, which both ends derive without sending it.
 struct SealContext: Sendable {
     /// The maximum length of a cluster name in bytes.
-    static let clusterNameMax = 255
+    static let maxClusterName = 255
 
     private let cluster: [UInt8]
 
     /// Creates the context for a cluster, truncating its name to 255 bytes.
     init(cluster: String) {
-        self.cluster = Array(cluster.utf8.prefix(Self.clusterNameMax))
+        self.cluster = Array(cluster.utf8.prefix(Self.maxClusterName))
     }
 
     /// The context of one payload: its kind, the cluster, and the request that a response is for.
@@ -40,7 +40,7 @@ enum SealCipher {
     private static let salt = Array("apus gossip 1".utf8)
 
     /// The key of a sender with one epoch (HKDF-SHA256, RFC 5869).
-    static func key(_ key: ClusterKey, sender: MemberIdentity) -> SymmetricKey {
+    static func deriveKey(_ key: ClusterKey, sender: MemberIdentity) -> SymmetricKey {
         var info = Array(sender.name.utf8)
         info.appendBigEndian(sender.epoch)
         return HKDFSHA256.key(from: key.secret, salt: salt, info: info, count: ClusterKey.byteCount)
@@ -51,9 +51,9 @@ enum SealCipher {
         _ payload: [UInt8],
         key: SymmetricKey,
         header: SealHeader,
-        authenticating authentic: [UInt8]
+        authenticating additionalData: [UInt8]
     ) -> [UInt8]? {
-        AES256GCM.seal(payload, key: key, nonce: nonce(header), authenticating: authentic)
+        AES256GCM.seal(payload, key: key, nonce: nonce(header), authenticating: additionalData)
     }
 
     /// Decrypts a ciphertext followed by its tag; nil when it is not authentic.
@@ -61,9 +61,9 @@ enum SealCipher {
         _ sealed: ArraySlice<UInt8>,
         key: SymmetricKey,
         header: SealHeader,
-        authenticating authentic: [UInt8]
+        authenticating additionalData: [UInt8]
     ) -> [UInt8]? {
-        AES256GCM.open(sealed, key: key, nonce: nonce(header), authenticating: authentic)
+        AES256GCM.open(sealed, key: key, nonce: nonce(header), authenticating: additionalData)
     }
 
     /// The nonce of 96 bits: the kind and the counter, since each kind has its own counter.

@@ -4,7 +4,7 @@
 /// counter (8). The ciphertext and its tag (16) follow, or just the plaintext in insecure mode.
 package struct SealHeader: Sendable, Equatable {
     /// The maximum header size in bytes.
-    package static let sizeMax = fixedSize + 255
+    package static let maxSize = fixedSize + 255
     /// The size in bytes of the authentication tag.
     static let tagSize = 16
 
@@ -42,10 +42,10 @@ package struct SealHeader: Sendable, Equatable {
 
     /// Parses the header at the start of `bytes` and returns it with its size.
     static func parse(_ bytes: [UInt8]) throws(PacketDropReason) -> (header: SealHeader, size: Int) {
-        guard bytes.starts(with: magic) else { throw .foreign }
+        guard bytes.starts(with: magic) else { throw .badMagic }
         guard bytes.count > fixedSize else { throw .malformed }
         let version = bytes[4]
-        guard version == sealedVersion || version == insecureVersion else { throw .otherVersion }
+        guard version == sealedVersion || version == insecureVersion else { throw .unsupportedVersion }
         let size = fixedSize + Int(bytes[10])
         guard let kind = SealKind(rawValue: bytes[5]), size > fixedSize, bytes.count >= size,
             let name = String(validating: bytes[11..<size - 16], as: UTF8.self)

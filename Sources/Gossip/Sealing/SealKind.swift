@@ -27,9 +27,9 @@ package struct SealedMessageID: Sendable, Hashable {
 /// Why a received packet or frame was dropped.
 package enum PacketDropReason: UInt8, Error, Sendable, Hashable, CaseIterable {
     /// The Apus magic number is missing.
-    case foreign
+    case badMagic
     /// The format version is unsupported.
-    case otherVersion
+    case unsupportedVersion
     /// The packet is not sealed, although the cluster has keys.
     case unsealed
     /// The key is not in the ring, or the sender is an insecure member of another cluster.
@@ -50,8 +50,8 @@ package enum PacketDropReason: UInt8, Error, Sendable, Hashable, CaseIterable {
     /// The name used in metrics and logs.
     package var name: String {
         switch self {
-        case .foreign: "foreign"
-        case .otherVersion: "other_version"
+        case .badMagic: "foreign"
+        case .unsupportedVersion: "other_version"
         case .unsealed: "unsealed"
         case .unknownKey: "unknown_key"
         case .badSeal: "bad_seal"

@@ -26,19 +26,19 @@ struct SenderTable: Sendable {
             return window.isFresh(counter) && !(now.map { window.isLate(counter, now: $0) } ?? false)
         }
 
-        fileprivate mutating func mark(_ kind: SealKind, _ counter: UInt64, now: Duration?) {
+        fileprivate mutating func markSeen(_ kind: SealKind, _ counter: UInt64, now: Duration?) {
             guard kind != .response else { return }
-            windows[kind, default: ReplayWindow()].mark(counter, now: now)
+            windows[kind, default: ReplayWindow()].markSeen(counter, now: now)
         }
     }
 
-    private let sizeMax: Int
+    private let maxSize: Int
     private var states: [String: SenderState] = [:]
     private var useCount: UInt64 = 0
 
-    /// Creates a table for up to `sizeMax` senders.
-    init(sizeMax: Int) {
-        self.sizeMax = max(1, sizeMax)
+    /// Creates a table for up to `maxSize` senders.
+    init(maxSize: Int) {
+        self.maxSize = max(1, maxSize)
     }
 
     /// How many senders are remembered.
@@ -47,23 +47,23 @@ struct SenderTable: Sendable {
     subscript(_ name: String) -> SenderState? { states[name] }
 
     /// Records an authentic payload from the sender's latest known epoch or a later one.
-    mutating func mark(_ header: SealHeader, key: SymmetricKey, now: Duration?) {
+    mutating func markSeen(_ header: SealHeader, key: SymmetricKey, now: Duration?) {
         useCount &+= 1
         let name = header.sender.name
         if states[name] == nil { evictIfFull() }
         if states[name]?.epoch != header.sender.epoch { states[name] = SenderState(epoch: header.sender.epoch) }
         states[name]?.lastUse = useCount
-        states[name]?.mark(header.kind, header.counter, now: now)
+        states[name]?.markSeen(header.kind, header.counter, now: now)
         if states[name]?.keys[header.key] == nil { states[name]?.keys[header.key] = key }
     }
 
     /// Discards derived keys after the ring changes, keeping the replay windows.
-    mutating func forgetKeys() {
+    mutating func clearDerivedKeys() {
         for name in Array(states.keys) { states[name]?.keys = [:] }
     }
 
     private mutating func evictIfFull() {
-        guard states.count >= sizeMax, let silent = states.min(by: { $0.value.lastUse < $1.value.lastUse }) else {
+        guard states.count >= maxSize, let silent = states.min(by: { $0.value.lastUse < $1.value.lastUse }) else {
             return
         }
         states[silent.key] = nil

@@ -5,10 +5,10 @@
 struct AntiEntropyScheduler: Sendable {
     private static let minimumInterval = Duration.seconds(1)
     private static let firstBackoff = Duration.seconds(4)
-    private static let backoffMax = Duration.seconds(32)
+    private static let maxBackoff = Duration.seconds(32)
     private var differsSince: Duration?
-    private var nextAllowed = Duration.zero
-    private var lastPair: (mine: Digest, theirs: Digest)?
+    private var nextTransferAllowedAt = Duration.zero
+    private var lastMismatch: (mine: Digest, theirs: Digest)?
     private var retryAt = Duration.zero
     private var backoff = Self.firstBackoff
 
@@ -28,18 +28,18 @@ struct AntiEntropyScheduler: Sendable {
             differsSince = now
             return []
         }
-        guard now - since >= gracePeriod, now >= nextAllowed else { return [] }
-        let isSame = lastPair.map { $0.mine == mine && $0.theirs == theirs } ?? false
+        guard now - since >= gracePeriod, now >= nextTransferAllowedAt else { return [] }
+        let isSame = lastMismatch.map { $0.mine == mine && $0.theirs == theirs } ?? false
         if isSame {
             guard now >= retryAt else { return [] }
-            backoff = min(backoff * 2, Self.backoffMax)
+            backoff = min(backoff * 2, Self.maxBackoff)
         } else {
             backoff = Self.firstBackoff
         }
-        lastPair = (mine, theirs)
+        lastMismatch = (mine, theirs)
         retryAt = now + backoff
         differsSince = nil
-        nextAllowed = now + Self.minimumInterval
+        nextTransferAllowedAt = now + Self.minimumInterval
         var sections: TransferSections = []
         if mine.members != theirs.members { sections.insert(.members) }
         if mine.overrides != theirs.overrides || mine.additions != theirs.additions { sections.insert(.overrides) }
@@ -48,13 +48,13 @@ struct AntiEntropyScheduler: Sendable {
 
     /// Resets the backoff after a failed transfer, since a successful one may still resolve the mismatch.
     mutating func transferFailed() {
-        lastPair = nil
+        lastMismatch = nil
     }
 
     /// Returns whether a transfer unrelated to digests may start now, and counts it.
     mutating func mayTransfer(now: Duration) -> Bool {
-        guard now >= nextAllowed else { return false }
-        nextAllowed = now + Self.minimumInterval
+        guard now >= nextTransferAllowedAt else { return false }
+        nextTransferAllowedAt = now + Self.minimumInterval
         return true
     }
 }

@@ -21,15 +21,15 @@ struct PendingExchanges: Sendable {
         /// Checks whether a dead member or a seed is back.
         case reconnect
         /// Tests TCP connectivity to the member with this name hash, for a survey.
-        case path(UInt64)
+        case connectivityProbe(UInt64)
         /// Polls the member with this name hash for its connectivity results.
-        case survey(UInt64)
+        case surveyPoll(UInt64)
         /// Asks the member with this name hash to resolve backend names.
-        case names(UInt64, search: Int)
+        case peerLookup(UInt64, search: Int)
         /// Requests the named member's certificates.
         case certificates(String)
         /// Tests TCP to a member that is reachable over UDP, for a link check.
-        case link
+        case linkCheck
     }
 
     struct Pending: Sendable {

@@ -14,13 +14,13 @@ struct SeedList: Sendable {
     }
 
     /// All seeds but this node's own address.
-    var others: [PeerAddress] { addresses.filter { !$0.isSameEndpoint(as: localAddress) } }
+    var remoteAddresses: [PeerAddress] { addresses.filter { !$0.isSameEndpoint(as: localAddress) } }
 
     /// Whether every seed led back to this node.
-    var allLeadToSelf: Bool { others.allSatisfy(selfAddresses.contains) }
+    var allLeadToSelf: Bool { remoteAddresses.allSatisfy(selfAddresses.contains) }
 
     /// Whether every seed has been tried in this round.
-    var isRoundOver: Bool { triedCount >= others.count }
+    var isRoundOver: Bool { triedCount >= remoteAddresses.count }
 
     mutating func replace(_ addresses: [PeerAddress]) {
         self.addresses = []
@@ -40,7 +40,7 @@ struct SeedList: Sendable {
 
     /// Returns up to `count` seeds not yet tried in this round.
     mutating func next(_ count: Int) -> [PeerAddress] {
-        let next = others.dropFirst(triedCount).prefix(count)
+        let next = remoteAddresses.dropFirst(triedCount).prefix(count)
         triedCount += next.count
         return Array(next)
     }

@@ -16,7 +16,7 @@ struct GossipUpdateQueue: Sendable {
         var variant: UInt64
         var message: [UInt8]
         var protocolNumber: UInt8
-        var sent = 0
+        var transmitCount = 0
     }
 
     private static let capacity = 512
@@ -65,30 +65,31 @@ struct GossipUpdateQueue: Sendable {
         guard !items.isEmpty else { return }
         let last = writer.bytes.count + min(room, writer.writableBytes)
         var isSpent = false
-        for index in order() where items[index].protocolNumber <= number {
+        for index in indicesInSendOrder() where items[index].protocolNumber <= number {
             guard writer.bytes.count + items[index].message.count <= last else { continue }
             guard writer.append(message: items[index].message) else { continue }
-            items[index].sent += 1
-            if items[index].sent >= limit { isSpent = true }
+            items[index].transmitCount += 1
+            if items[index].transmitCount >= limit { isSpent = true }
         }
-        if isSpent { items.removeAll { $0.sent >= limit } }
+        if isSpent { items.removeAll { $0.transmitCount >= limit } }
     }
 
     /// The indices ordered by priority, then fewest transmissions, then newest first.
-    private func order() -> [Int] {
+    private func indicesInSendOrder() -> [Int] {
         guard items.count > 1 else { return [0] }
         return items.indices.sorted { one, other in
             if items[one].priority != items[other].priority {
                 return items[one].priority.rawValue < items[other].priority.rawValue
             }
-            return items[one].sent == items[other].sent ? one > other : items[one].sent < items[other].sent
+            return items[one].transmitCount == items[other].transmitCount
+                ? one > other : items[one].transmitCount < items[other].transmitCount
         }
     }
 
     private func evictionCandidate() -> Int? {
         items.indices.max { one, other in
             items[one].priority == items[other].priority
-                ? items[one].sent < items[other].sent
+                ? items[one].transmitCount < items[other].transmitCount
                 : items[one].priority.rawValue < items[other].priority.rawValue
         }
     }

@@ -36,7 +36,7 @@ package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
     }
 
     /// The network's last address.
-    package var last: IPAddress {
+    package var lastAddress: IPAddress {
         IPAddress(high: address.high | ~Self.mask(prefix), low: address.low | ~Self.mask(prefix - 64))
     }
 

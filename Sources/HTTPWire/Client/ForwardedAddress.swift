@@ -4,7 +4,7 @@ import Base
 enum ForwardedAddress {
     /// The address and port of `192.0.2.1`, `192.0.2.1:80`, `2001:db8::1`, `[2001:db8::1]` or `[2001:db8::1]:80`, with white
     /// space around it; nil for anything else.
-    static func endpoint(_ text: UnsafeRawBufferPointer) -> ProxyProtocolHeader.AddressAndPort? {
+    static func parseEndpoint(_ text: UnsafeRawBufferPointer) -> ProxyProtocolHeader.AddressAndPort? {
         let text = trimmed(text)
         guard let first = text.first else { return nil }
         var address = text[...]

@@ -3,7 +3,7 @@ package enum ForwardedClientResolver {
     /// The maximum number of proxy hops to follow.
     ///
     /// Real chains are under a tenth of this.
-    package static let hopsMax = 64
+    package static let maxHops = 64
 
     /// Resolves the client of the last parsed request, which came from a trusted proxy.
     ///
@@ -16,15 +16,15 @@ package enum ForwardedClientResolver {
     ///   - peer: The direct peer, and which of its headers are trusted.
     ///   - trusted: The trusted proxies.
     /// - Returns: The client. Values that no trusted proxy reports are taken from `peer`.
-    package static func client(
+    package static func resolveClient(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
         peer: RequestClient,
         trusted: AddressSet
     ) -> RequestClient {
-        let element = element(parser, in: bytes, trusted: trusted)
+        let element = clientElement(parser, in: bytes, trusted: trusted)
         var client = peer
-        if let endpoint = endpoint(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
+        if let endpoint = clientEndpoint(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
             client.address = endpoint.address
             client.port = endpoint.port
         }
@@ -55,7 +55,7 @@ package enum ForwardedClientResolver {
         in bytes: UnsafeRawBufferPointer,
         trusted: AddressSet
     ) -> UnsafeRawBufferPointer? {
-        guard let host = element(parser, in: bytes, trusted: trusted)?.host, let base = host.baseAddress,
+        guard let host = clientElement(parser, in: bytes, trusted: trusted)?.host, let base = host.baseAddress,
             HostAndPort.hostEnd(base, from: 0, to: host.count) > 0
         else { return nil }
         return host
@@ -66,7 +66,7 @@ package enum ForwardedClientResolver {
     /// Each proxy appends its peer to `X-Forwarded-For`, so the list is read right to left and the first untrusted
     /// address is the client. If all are trusted, the leftmost is used. An entry that is not an address (`unknown`, an
     /// obfuscated name) stops the search at the proxy that added it.
-    private static func endpoint(
+    private static func clientEndpoint(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
         peer: RequestClient,
@@ -74,7 +74,7 @@ package enum ForwardedClientResolver {
         element: ForwardedElement?
     ) -> ProxyProtocolHeader.AddressAndPort? {
         if peer.trustedHeaders.contains(.realIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
-            let endpoint = ForwardedAddress.endpoint(value)
+            let endpoint = ForwardedAddress.parseEndpoint(value)
         {
             return endpoint
         }
@@ -88,7 +88,7 @@ package enum ForwardedClientResolver {
     }
 
     /// The `Forwarded` element that describes the client, searched right to left; nil if the header is ignored.
-    private static func element(
+    private static func clientElement(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
         trusted: AddressSet
@@ -101,7 +101,7 @@ package enum ForwardedClientResolver {
         var walk = ProxyChainWalker(trusted: trusted)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
         where parser.header(index).known == .forwarded {
-            for element in ForwardedElement.all(of: parser.header(index).value.slice(of: bytes)).reversed() {
+            for element in ForwardedElement.parseAll(of: parser.header(index).value.slice(of: bytes)).reversed() {
                 let shouldContinue = walk.step(element.endpoint)
                 // A proxy that hides the client address may still report the scheme and host.
                 found = element
@@ -121,7 +121,7 @@ package enum ForwardedClientResolver {
     private struct ProxyChainWalker {
         let trusted: AddressSet
         var endpoint: ProxyProtocolHeader.AddressAndPort?
-        var hops = 0
+        var hopCount = 0
 
         /// Walks an address list right to left.
         ///
@@ -131,7 +131,7 @@ package enum ForwardedClientResolver {
             while true {
                 var start = end
                 while start > 0, value[start - 1] != Octet.comma { start -= 1 }
-                guard step(ForwardedAddress.endpoint(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
+                guard step(ForwardedAddress.parseEndpoint(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
                     return false
                 }
                 if start == 0 { return true }
@@ -140,8 +140,8 @@ package enum ForwardedClientResolver {
         }
 
         mutating func step(_ next: ProxyProtocolHeader.AddressAndPort?) -> Bool {
-            hops += 1
-            guard hops <= ForwardedClientResolver.hopsMax, let next else { return false }
+            hopCount += 1
+            guard hopCount <= ForwardedClientResolver.maxHops, let next else { return false }
             endpoint = next
             return trusted.contains(next.address)
         }

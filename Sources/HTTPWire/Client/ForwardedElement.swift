@@ -10,7 +10,7 @@ struct ForwardedElement {
     /// Parses a header value into its elements.
     ///
     /// Quoted commas and semicolons are not separators. A value with an unterminated quote is ignored.
-    static func all(of value: UnsafeRawBufferPointer) -> [ForwardedElement] {
+    static func parseAll(of value: UnsafeRawBufferPointer) -> [ForwardedElement] {
         var elements: [ForwardedElement] = []
         var current = ForwardedElement()
         var start = 0
@@ -46,7 +46,7 @@ struct ForwardedElement {
         if text.count >= 2, text.first == Octet.quote, text.last == Octet.quote { text = text.dropFirst().dropLast() }
         let value = UnsafeRawBufferPointer(rebasing: text)
         if ASCII.equals(name, "for") {
-            endpoint = ForwardedAddress.endpoint(value) ?? endpoint
+            endpoint = ForwardedAddress.parseEndpoint(value) ?? endpoint
         } else if ASCII.equals(name, "proto") {
             scheme = value
         } else if ASCII.equals(name, "host") {

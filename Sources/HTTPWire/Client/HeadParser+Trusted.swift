@@ -4,7 +4,7 @@ extension HeadParser {
     /// client.
     @inline(never)
     func headersDroppedForTrustedProxy(_ rewrite: RequestRewrite) -> KnownHeaderSet {
-        var headers = Self.hopByHop
+        var headers = Self.hopByHopHeaders
         headers.insert(.xForwardedFor)
         headers.insert(.forwarded)
         headers.insert(.xForwardedUnderscored)

@@ -36,7 +36,7 @@ extension ProxyProtocolHeader {
             guard end <= bytes.count else { return }
             let value = bytes[(start + 3)..<end]
             switch bytes[start] {
-            case 0x01: applicationProtocol = Self.text(value)
+            case 0x01: applicationProtocol = Self.printableString(value)
             case 0x02: authority = Self.host(value)
             // The lowest bit: PP2_CLIENT_SSL.
             case 0x20: if let flags = value.first { isSecure = flags & 1 != 0 }
@@ -56,7 +56,7 @@ extension ProxyProtocolHeader {
     }
 
     /// A name of visible ASCII; nil for anything else.
-    private static func text(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
+    private static func printableString(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
         guard (1...255).contains(value.count), value.allSatisfy({ (0x21...0x7E).contains($0) }) else { return nil }
         return String(decoding: value, as: UTF8.self)
     }

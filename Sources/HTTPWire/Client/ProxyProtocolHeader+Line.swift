@@ -2,7 +2,7 @@ import Base
 
 /// Version 1: `PROXY TCP4 192.0.2.1 192.0.2.2 1000 80` and CRLF, one space between two words, 107 bytes at most.
 extension ProxyProtocolHeader {
-    private static let lineMax = 107
+    private static let maxLine = 107
 
     static func parseLine(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         let start = Array("PROXY ".utf8)
@@ -13,8 +13,8 @@ extension ProxyProtocolHeader {
         {
             return parseUnknown(bytes, from: unknown.count)
         }
-        guard let end = bytes.prefix(lineMax).firstIndex(of: Octet.lineFeed) else {
-            return bytes.count >= lineMax ? .failed(.tooLong) : .incomplete
+        guard let end = bytes.prefix(maxLine).firstIndex(of: Octet.lineFeed) else {
+            return bytes.count >= maxLine ? .failed(.tooLong) : .incomplete
         }
         // A PROXY v1 header is printable ASCII followed by CRLF.
         guard end > start.count, bytes[end - 1] == Octet.carriageReturn,
@@ -27,11 +27,11 @@ extension ProxyProtocolHeader {
 
     /// Ignores everything from UNKNOWN up to the first CRLF.
     private static func parseUnknown(_ bytes: UnsafeRawBufferPointer, from start: Int) -> ParseResult {
-        for end in (start + 1)..<max(start + 1, min(bytes.count, lineMax))
+        for end in (start + 1)..<max(start + 1, min(bytes.count, maxLine))
         where bytes[end] == Octet.lineFeed && bytes[end - 1] == Octet.carriageReturn {
             return .complete(ProxyProtocolHeader(endpoints: nil), length: end + 1)
         }
-        return bytes.count >= lineMax ? .failed(.tooLong) : .incomplete
+        return bytes.count >= maxLine ? .failed(.tooLong) : .incomplete
     }
 
     private static func header(of words: [Slice<UnsafeRawBufferPointer>]) -> ProxyProtocolHeader? {

@@ -7,22 +7,22 @@ extension ProxyProtocolHeader {
     /// UNSPEC.
     package func bytes(_ version: Version) -> [UInt8] {
         switch version {
-        case .v1: Array(line.utf8)
-        case .v2: binary
+        case .v1: Array(v1Line.utf8)
+        case .v2: v2Bytes
         }
     }
 
     /// Serializes the header for a connection that Apus originates, such as a health check.
     ///
     /// Version 1 includes the connection's `addresses`, because some servers reject UNKNOWN.
-    package static func local(_ version: Version, addresses: AddressPair? = nil) -> [UInt8] {
+    package static func serializeLocal(_ version: Version, addresses: AddressPair? = nil) -> [UInt8] {
         switch version {
         case .v1: ProxyProtocolHeader(endpoints: addresses).bytes(.v1)
         case .v2: signature + [0x20, 0x00, 0x00, 0x00]
         }
     }
 
-    private var line: String {
+    private var v1Line: String {
         guard let endpoints else { return "PROXY UNKNOWN\r\n" }
         let (source, destination) = (endpoints.source, endpoints.destination)
         let ports = "\(source.port) \(destination.port)"
@@ -32,7 +32,7 @@ extension ProxyProtocolHeader {
         return "PROXY TCP6 \(source.address.mappedText) \(destination.address.mappedText) \(ports)\r\n"
     }
 
-    private var binary: [UInt8] {
+    private var v2Bytes: [UInt8] {
         guard let endpoints else { return Self.signature + [0x21, 0x00, 0x00, 0x00] }
         let isV4 = endpoints.source.address.isIPv4 && endpoints.destination.address.isIPv4
         let addresses =

@@ -72,7 +72,7 @@ package struct ProxyProtocolHeader: Equatable, Sendable {
     }
 
     /// The maximum header size, bounded by version 2's length field.
-    package static let lengthMax = 16 + 65_535
+    package static let maxLength = 16 + 65_535
 
     /// Reads a header at the start of `bytes`; call it again with the same bytes and more after `.incomplete`.
     package static func parse(_ bytes: UnsafeRawBufferPointer) -> ParseResult {

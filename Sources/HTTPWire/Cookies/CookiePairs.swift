@@ -40,7 +40,7 @@ package struct CookiePairs {
     package mutating func next() -> Pair? {
         while position < list.count {
             var start = position
-            var end = semicolon(from: start)
+            var end = nextSemicolonIndex(from: start)
             position = end + 1
             while start < end, ByteClass.isBlank(list[start]) { start += 1 }
             while start < end, ByteClass.isBlank(list[end - 1]) { end -= 1 }
@@ -54,7 +54,7 @@ package struct CookiePairs {
     /// The index of the next semicolon, or else the list's end.
     ///
     /// Values have up to 4 KiB, so it compares eight bytes at a time.
-    private func semicolon(from start: Int) -> Int {
+    private func nextSemicolonIndex(from start: Int) -> Int {
         let ones: UInt64 = 0x0101_0101_0101_0101
         var index = start
         while index + 8 <= list.count {

@@ -12,7 +12,7 @@ struct LenientHeadParser {
     }
 
     /// The maximum number of Connection options kept.
-    private static let optionsMax = HeaderSummary.connectionOptionsMax
+    private static let maxOptions = HeaderSummary.maxConnectionOptions
 
     /// The repaired head; valid after `.complete`.
     private(set) var repairedHead: [UInt8] = []
@@ -66,7 +66,7 @@ struct LenientHeadParser {
         case .connection:
             let options = Self.members(of: header.value).filter { $0.allSatisfy(ByteClass.isToken) }
             repairedHead +=
-                Array("Connection: ".utf8) + options.prefix(Self.optionsMax).joined(separator: Array(", ".utf8))
+                Array("Connection: ".utf8) + options.prefix(Self.maxOptions).joined(separator: Array(", ".utf8))
             repairedHead += [Octet.carriageReturn, Octet.lineFeed]
         default:
             header.write(to: &repairedHead)

@@ -19,7 +19,7 @@ package enum CompressedETag {
         let hasRange = HeaderLines(head).contains { $0.isNamed("range") }
         for line in HeaderLines(head) {
             guard line.isNamed("if-none-match") || (line.isNamed("if-match") && !hasRange),
-                let tags = self.originals(of: line.value)
+                let tags = self.strippingSuffixes(of: line.value)
             else { continue }
             output += head[copied..<line.range.lowerBound]
             output += line.name
@@ -30,7 +30,7 @@ package enum CompressedETag {
     }
 
     /// Strips the coding suffixes from a list of ETags; nil if there are none.
-    package static func originals(of list: UnsafeRawBufferPointer) -> [UInt8]? {
+    package static func strippingSuffixes(of list: UnsafeRawBufferPointer) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
         for index in list.indices {

@@ -15,21 +15,21 @@ package struct CompressionRules: Sendable {
     ///
     /// `end` is nil if there is no wildcard.
     private let types: [(start: [UInt8], end: [UInt8]?)]
-    private let sizeMin: UInt64
+    private let minSize: UInt64
 
     /// Creates compression rules.
     ///
     /// - Parameters:
     ///   - codings: The enabled codings, in order of preference.
     ///   - types: Media types, each with at most one `*` wildcard.
-    ///   - sizeMin: The minimum body size to compress, in bytes.
-    package init(codings: [ContentCoding], types: [String], sizeMin: Int) {
+    ///   - minSize: The minimum body size to compress, in bytes.
+    package init(codings: [ContentCoding], types: [String], minSize: Int) {
         self.codings = codings
         self.types = types.map { type in
             let parts = type.lowercased().split(separator: "*", maxSplits: 1, omittingEmptySubsequences: false)
             return (Array(parts[0].utf8), parts.count > 1 ? Array(parts[1].utf8) : nil)
         }
-        self.sizeMin = UInt64(max(0, sizeMin))
+        self.minSize = UInt64(max(0, minSize))
     }
 
     /// Decides whether to compress a response.
@@ -52,12 +52,12 @@ package struct CompressionRules: Sendable {
         // Byte ranges refer to the uncompressed representation.
         guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .passThrough }
         let headers = CompressionHeaders(head)
-        guard !headers.forbidsTransform, headers.length.map({ $0 >= self.sizeMin }) ?? true,
-            let type = headers.type, self.isCompressible(type)
+        guard !headers.forbidsTransform, headers.contentLength.map({ $0 >= self.minSize }) ?? true,
+            let type = headers.contentType, self.isCompressible(type)
         else { return .passThrough }
-        if let coding { return .encode(headers.head(in: coding, of: head, hasBody: hasBody)) }
+        if let coding { return .encode(headers.compressedHead(in: coding, of: head, hasBody: hasBody)) }
         // Other clients get this response compressed, so caches need Vary.
-        return headers.varies ? .passThrough : .replaceHead(headers.addingVary(head))
+        return headers.variesByEncoding ? .passThrough : .replaceHead(headers.addingVary(head))
     }
 
     /// Whether a media type is configured for compression, ignoring its parameters.
@@ -88,29 +88,29 @@ package struct CompressionRules: Sendable {
 
 /// The response headers that compression reads or changes.
 private struct CompressionHeaders {
-    var type: UnsafeRawBufferPointer?
+    var contentType: UnsafeRawBufferPointer?
     /// The Content-Length, if present.
-    var length: UInt64?
+    var contentLength: UInt64?
     /// Whether the body must not change: it is already encoded, marked no-transform, or a header depends on its bytes.
     var forbidsTransform = false
     /// Whether Vary already covers Accept-Encoding.
-    var varies = false
+    var variesByEncoding = false
     private var isChunked = false
     /// Header lines that compression removes or rewrites.
-    private var dropped: [Range<Int>] = []
-    private var tag: UnsafeRawBufferPointer?
+    private var droppedLineRanges: [Range<Int>] = []
+    private var etag: UnsafeRawBufferPointer?
 
     init(_ head: UnsafeRawBufferPointer) {
         for line in HeaderLines(head) {
             // Dispatch on the first letter to skip most headers quickly.
             switch line.name.first.map(ASCII.lowered) {
             case UInt8(ascii: "c"): self.recordContentHeader(line)
-            case UInt8(ascii: "a") where line.isNamed("accept-ranges"): self.dropped.append(line.range)
+            case UInt8(ascii: "a") where line.isNamed("accept-ranges"): self.droppedLineRanges.append(line.range)
             case UInt8(ascii: "e") where line.isNamed("etag"):
-                self.tag = line.value
-                self.dropped.append(line.range)
+                self.etag = line.value
+                self.droppedLineRanges.append(line.range)
             case UInt8(ascii: "v") where line.isNamed("vary"):
-                self.varies = self.varies || Self.list(line.value, has: ["accept-encoding", "*"])
+                self.variesByEncoding = self.variesByEncoding || Self.list(line.value, has: ["accept-encoding", "*"])
             case UInt8(ascii: "t") where line.isNamed("transfer-encoding"): self.isChunked = true
             // Trailers would be lost with the body's framing; digests are those of the uncompressed bytes.
             case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
@@ -123,15 +123,15 @@ private struct CompressionHeaders {
 
     private mutating func recordContentHeader(_ line: HeaderLines.Line) {
         if line.isNamed("content-type") {
-            self.type = line.value
+            self.contentType = line.value
         } else if line.isNamed("content-length") {
-            self.length = line.value.reduce(0) { $0 &* 10 &+ UInt64($1 &- Octet.zero) }
-            self.dropped.append(line.range)
+            self.contentLength = line.value.reduce(0) { $0 &* 10 &+ UInt64($1 &- Octet.zero) }
+            self.droppedLineRanges.append(line.range)
         } else if line.isNamed("content-encoding") {
             if !ASCII.equals(line.value, "identity") {
                 self.forbidsTransform = true
             } else {
-                self.dropped.append(line.range)
+                self.droppedLineRanges.append(line.range)
             }
         } else if line.isNamed("cache-control") {
             if Self.list(line.value, has: ["no-transform"]) { self.forbidsTransform = true }
@@ -145,15 +145,15 @@ private struct CompressionHeaders {
     }
 
     /// Returns the head of the compressed response.
-    func head(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
+    func compressedHead(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + Self.headGrowthMax)
+        output.reserveCapacity(head.count + Self.maxHeadGrowth)
         var copied = 0
-        for range in self.dropped {
+        for range in self.droppedLineRanges {
             output += UnsafeRawBufferPointer(rebasing: head[copied..<range.lowerBound])
             copied = range.upperBound
         }
-        if let tag = self.tag {
+        if let tag = self.etag {
             // A weak ETag is valid for both representations.
             output += UnsafeRawBufferPointer("ETag: ")
             if tag.first == Octet.quote { output += CompressedETag.make(of: tag, in: coding) } else { output += tag }
@@ -164,25 +164,25 @@ private struct CompressionHeaders {
         output += UnsafeRawBufferPointer(coding.name)
         output += UnsafeRawBufferPointer("\r\n")
         if hasBody, !self.isChunked { output += UnsafeRawBufferPointer("Transfer-Encoding: chunked\r\n") }
-        self.end(&output)
+        self.finishHead(&output)
         return output
     }
 
     /// Returns the head with `Vary: Accept-Encoding` added.
     func addingVary(_ head: UnsafeRawBufferPointer) -> [UInt8] {
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + Self.headGrowthMax)
+        output.reserveCapacity(head.count + Self.maxHeadGrowth)
         output += UnsafeRawBufferPointer(rebasing: head[..<(head.count - 2)])
-        self.end(&output)
+        self.finishHead(&output)
         return output
     }
 
     /// Appends Vary if needed, then the final empty line.
-    private func end(_ output: inout [UInt8]) {
-        if !self.varies { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
+    private func finishHead(_ output: inout [UInt8]) {
+        if !self.variesByEncoding { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
         output += UnsafeRawBufferPointer("\r\n")
     }
 
     /// The maximum number of bytes added to a head.
-    private static let headGrowthMax = 100
+    private static let maxHeadGrowth = 100
 }

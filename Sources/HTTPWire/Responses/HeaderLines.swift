@@ -17,12 +17,12 @@ package struct HeaderLines: Sequence, IteratorProtocol {
     /// Creates an iterator over `head`, skipping its start line.
     package init(_ head: UnsafeRawBufferPointer) {
         self.head = head
-        self.position = Swift.min(HeaderSyntax.first(Octet.lineFeed, in: head, from: 0) + 1, head.count)
+        self.position = Swift.min(HeaderSyntax.firstIndex(Octet.lineFeed, in: head, from: 0) + 1, head.count)
     }
 
     /// Returns the next header, or nil at the empty line.
     package mutating func next() -> Line? {
-        let end = HeaderSyntax.first(Octet.lineFeed, in: self.head, from: self.position)
+        let end = HeaderSyntax.firstIndex(Octet.lineFeed, in: self.head, from: self.position)
         guard end < self.head.count else { return nil }
         let line = self.head[self.position..<end]
         guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
@@ -38,7 +38,7 @@ package struct HeaderLines: Sequence, IteratorProtocol {
     /// Joins all values of a header with commas; nil if it is absent.
     ///
     /// `name` must be lowercase.
-    package static func list(of name: StaticString, in head: UnsafeRawBufferPointer) -> [UInt8]? {
+    package static func joinedValues(of name: StaticString, in head: UnsafeRawBufferPointer) -> [UInt8]? {
         var list: [UInt8]?
         for line in Self(head) where line.isNamed(name) {
             list = list.map { $0 + [Octet.comma] + line.value } ?? Array(line.value)

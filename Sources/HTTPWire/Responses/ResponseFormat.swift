@@ -26,7 +26,7 @@ package enum ResponseFormat: Sendable, CaseIterable {
     }
 
     /// A client's preference for a format, ordered by q-value, then specificity, then position in the list.
-    private struct Rank: Comparable {
+    private struct Preference: Comparable {
         var quality = 0
         var specificity = -1
         var position = 0
@@ -47,7 +47,7 @@ package enum ResponseFormat: Sendable, CaseIterable {
     package static func preferred(by accept: UnsafeRawBufferPointer, among formats: [Self]) -> Self? {
         guard !accept.isEmpty else { return formats.first }
         let ranges = Array(QualityValueList(accept))
-        var best: (format: Self, rank: Rank)?
+        var best: (format: Self, rank: Preference)?
         for format in formats {
             guard let rank = format.mediaTypes.map({ Self.rank(of: $0, in: ranges) }).max(), rank.quality > 0 else {
                 continue
@@ -67,9 +67,9 @@ package enum ResponseFormat: Sendable, CaseIterable {
     }
 
     /// Ranks a media type by the most specific range that matches it (RFC 9110 section 12.5.1).
-    private static func rank(of type: StaticString, in ranges: [QualityValueList.Member]) -> Rank {
+    private static func rank(of type: StaticString, in ranges: [QualityValueList.Member]) -> Preference {
         let type = UnsafeRawBufferPointer(type)
-        var rank = Rank()
+        var rank = Preference()
         for (position, range) in ranges.enumerated() {
             let specificity: Int
             if ASCII.equals(range.name, lowercase: type) {
@@ -87,7 +87,7 @@ package enum ResponseFormat: Sendable, CaseIterable {
                 continue
             }
             if specificity > rank.specificity {
-                rank = Rank(quality: range.quality, specificity: specificity, position: position)
+                rank = Preference(quality: range.quality, specificity: specificity, position: position)
             }
         }
         return rank

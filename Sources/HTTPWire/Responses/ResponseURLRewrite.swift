@@ -67,11 +67,11 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Returns the response head with its URLs rewritten, or nil if nothing changes.
-    package func head(_ head: UnsafeRawBufferPointer, of context: RequestContext) -> [UInt8]? {
+    package func rewriteHead(_ head: UnsafeRawBufferPointer, of context: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
         for line in HeaderLines(head) {
-            guard let value = self.value(of: line, context) else { continue }
+            guard let value = self.rewriteHeaderValue(of: line, context) else { continue }
             output += head[copied..<line.range.lowerBound]
             output += line.name
             output += [Octet.colon, Octet.space]
@@ -82,63 +82,65 @@ package struct ResponseURLRewrite: Sendable {
         return copied == 0 ? nil : output + head[copied...]
     }
 
-    private func value(of line: HeaderLines.Line, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteHeaderValue(of line: HeaderLines.Line, _ context: RequestContext) -> [UInt8]? {
         switch line.name.count {
         case 8 where line.isNamed("location"), 16 where line.isNamed("content-location"):
-            self.location(line.value, context)
-        case 7 where line.isNamed("refresh"): self.refresh(line.value, context)
-        case 10 where line.isNamed("set-cookie"): self.cookie(line.value, context)
+            self.rewriteLocation(line.value, context)
+        case 7 where line.isNamed("refresh"): self.rewriteRefresh(line.value, context)
+        case 10 where line.isNamed("set-cookie"): self.rewriteSetCookie(line.value, context)
         default: nil
         }
     }
 
     // MARK: URIs
 
-    private func location(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteLocation(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         if let replaced = Self.replacePrefix(of: text, by: self.locations) { return replaced }
         guard self.scope != .nothing else { return nil }
         let uri = URIReference(text)
         return context.hasBackendSchemeOrPort(uri)
-            ? self.corrected(uri, context) : context.changes.flatMap { self.location(text, uri, $0, context) }
+            ? self.rewriteSchemeAndPort(uri, context)
+            : context.changes.flatMap { self.rewriteLocation(text, uri, $0, context) }
     }
 
     /// Rewrites a URI on the requested host to use the client's scheme and port.
-    private func corrected(_ uri: URIReference, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteSchemeAndPort(_ uri: URIReference, _ context: RequestContext) -> [UInt8]? {
         var path = uri.path.first == Octet.slash ? Array(uri.path) : [Octet.slash] + uri.path
-        if self.scope == .all, let changes = context.changes { path = self.path(uri.path, changes) ?? path }
-        guard uri.isSecure, !context.isSecure else { return Self.reference(path) }
+        if self.scope == .all, let changes = context.changes { path = self.clientPath(uri.path, changes) ?? path }
+        guard uri.isSecure, !context.isSecure else { return Self.relativeReference(path) }
         return Array("https://".utf8) + context.host.withUnsafeBytes { Array(Self.withoutPort($0)) } + path
     }
 
-    private func location(
+    private func rewriteLocation(
         _ text: UnsafeRawBufferPointer,
         _ uri: URIReference,
         _ changes: RequestChanges,
         _ context: RequestContext
     ) -> [UInt8]? {
-        let isBackends = !changes.host.isEmpty && uri.matchesHost(changes.host)
-        let isClients = uri.authority.isEmpty ? uri.path.first == Octet.slash : uri.matchesHost(context.host)
-        guard isBackends || (self.scope == .all && isClients), let path = self.path(uri.path, changes) else {
+        let isBackendHost = !changes.host.isEmpty && uri.matchesHost(changes.host)
+        let isClientHost = uri.authority.isEmpty ? uri.path.first == Octet.slash : uri.matchesHost(context.host)
+        guard isBackendHost || (self.scope == .all && isClientHost), let path = self.clientPath(uri.path, changes)
+        else {
             return nil
         }
-        guard isBackends else {
+        guard isBackendHost else {
             // The URI's host needs no change, or it has none.
             let start = text[..<(text.count - uri.path.count)]
-            return path.elementsEqual(uri.path) ? nil : start.isEmpty ? Self.reference(path) : start + path
+            return path.elementsEqual(uri.path) ? nil : start.isEmpty ? Self.relativeReference(path) : start + path
         }
         // Neither the client nor the backend uses TLS here, so this is a redirect to TLS, and has to stay one.
-        guard uri.isSecure, !context.isSecure, !context.isBackendSecure else { return Self.reference(path) }
+        guard uri.isSecure, !context.isSecure, !context.isBackendSecure else { return Self.relativeReference(path) }
         let host = context.host.withUnsafeBytes { Array(Self.withoutPort($0)) }
         return host.isEmpty ? nil : Array("https://".utf8) + host + path
     }
 
     /// Returns the path as a relative reference, guarding against a leading `//` being read as a host.
-    private static func reference(_ path: [UInt8]) -> [UInt8] {
+    private static func relativeReference(_ path: [UInt8]) -> [UInt8] {
         path.count > 1 && RequestPath.isSlash(path[1]) ? [Octet.slash, Octet.dot] + path : path
     }
 
     /// Maps a backend path and query to the client's; nil if the path is not reachable through this route.
-    private func path(_ path: UnsafeRawBufferPointer, _ changes: RequestChanges) -> [UInt8]? {
+    private func clientPath(_ path: UnsafeRawBufferPointer, _ changes: RequestChanges) -> [UInt8]? {
         let whole = path.first == Octet.slash ? Array(path) : [Octet.slash] + path
         guard let change = changes.path else { return whole }
         guard let own = change.prefix else { return nil }
@@ -160,7 +162,7 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Rewrites the URL in a Refresh value such as `5; url=/there`, parsed as browsers do.
-    private func refresh(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteRefresh(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         guard let gap = text.firstIndex(where: { $0 == Octet.semicolon || $0 == Octet.comma }),
             let equals = text[gap...].firstIndex(of: Octet.equals),
             ASCII.equals(LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(gap + 1)..<equals])), "url")
@@ -168,7 +170,7 @@ package struct ResponseURLRewrite: Sendable {
         var start = equals + 1
         while start < text.count, [Octet.space, Octet.quote, UInt8(ascii: "'")].contains(text[start]) { start += 1 }
         let end = text[start...].firstIndex { [Octet.quote, UInt8(ascii: "'")].contains($0) } ?? text.count
-        guard let uri = self.location(UnsafeRawBufferPointer(rebasing: text[start..<end]), context) else {
+        guard let uri = self.rewriteLocation(UnsafeRawBufferPointer(rebasing: text[start..<end]), context) else {
             return nil
         }
         return text[..<start] + uri + text[end...]
@@ -176,11 +178,12 @@ package struct ResponseURLRewrite: Sendable {
 
     // MARK: Cookies
 
-    private func cookie(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteSetCookie(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var isChanged = false
         for (index, part) in text.split(separator: Octet.semicolon, omittingEmptySubsequences: false).enumerated() {
-            let attribute = index > 0 ? self.attribute(UnsafeRawBufferPointer(rebasing: part), context) : nil
+            let attribute =
+                index > 0 ? self.rewriteCookieAttribute(UnsafeRawBufferPointer(rebasing: part), context) : nil
             if attribute != nil { isChanged = true }
             // Without Domain, the cookie applies to the requested host.
             if let attribute, attribute.isEmpty { continue }
@@ -191,25 +194,27 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Returns the rewritten cookie attribute: empty to remove it, nil to keep it.
-    private func attribute(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteCookieAttribute(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         guard let equals = text.firstIndex(of: Octet.equals) else { return nil }
         let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
         let value = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(equals + 1)...]))
-        if ASCII.equals(name, "path") { return self.cookiePath(value, context).map { Array(" Path=".utf8) + $0 } }
-        return ASCII.equals(name, "domain") ? self.cookieDomain(value, context) : nil
+        if ASCII.equals(name, "path") {
+            return self.rewriteCookiePath(value, context).map { Array(" Path=".utf8) + $0 }
+        }
+        return ASCII.equals(name, "domain") ? self.rewriteCookieDomain(value, context) : nil
     }
 
-    private func cookiePath(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteCookiePath(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         if let replaced = Self.replacePrefix(of: value, by: self.cookiePaths) { return replaced }
         guard self.scope == .all, let changes = context.changes, value.first == Octet.slash,
-            var path = self.path(value, changes)
+            var path = self.clientPath(value, changes)
         else { return nil }
         // A cookie path of `/shop/` would not match `/shop` itself.
         if value.count == 1, path.count > 1 { path.removeLast() }
         return path.elementsEqual(value) ? nil : path
     }
 
-    private func cookieDomain(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteCookieDomain(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         let domain = UnsafeRawBufferPointer(rebasing: value.drop { $0 == Octet.dot })
         for (from, to) in self.cookieDomains {
             let isMatch = from.withUnsafeBytes { from in
@@ -219,9 +224,9 @@ package struct ResponseURLRewrite: Sendable {
         }
         guard self.scope != .nothing, let host = context.changes?.host, !host.isEmpty else { return nil }
         // Browsers reject a cookie whose domain does not match the request.
-        let isBackends = host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
-        let isClients = context.host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
-        return isBackends && !isClients ? [] : nil
+        let isBackendHost = host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
+        let isClientHost = context.host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
+        return isBackendHost && !isClientHost ? [] : nil
     }
 
     // MARK: String helpers
@@ -292,11 +297,13 @@ struct URIReference {
     /// Whether the authority equals `host`, ignoring the scheme's default port.
     func matchesHost(_ host: [UInt8]) -> Bool {
         let port: StaticString = self.isSecure ? ":443" : ":80"
-        func short(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        func withoutDefaultPort(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
             let end = UnsafeRawBufferPointer(rebasing: text.suffix(port.utf8CodeUnitCount))
             return ASCII.equals(end, port) ? UnsafeRawBufferPointer(rebasing: text.dropLast(end.count)) : text
         }
         return !host.isEmpty && !self.authority.isEmpty
-            && host.withUnsafeBytes { ASCII.equalsIgnoringCase(short($0), short(self.authority)) }
+            && host.withUnsafeBytes {
+                ASCII.equalsIgnoringCase(withoutDefaultPort($0), withoutDefaultPort(self.authority))
+            }
     }
 }

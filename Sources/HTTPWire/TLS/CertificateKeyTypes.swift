@@ -43,17 +43,19 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
     ///   - supportsTLS13: Whether the client offers TLS 1.3.
     init(algorithms: TLSCursor?, suites: TLSCursor, supportsTLS13: Bool) {
         var kinds: Self = algorithms == nil ? .all : []
-        for algorithm in algorithms?.numbers ?? [] { kinds.formUnion(Self.signed(by: algorithm, supportsTLS13)) }
+        for algorithm in algorithms?.uint16Values ?? [] {
+            kinds.formUnion(Self.keyTypesSigned(by: algorithm, supportsTLS13))
+        }
         if !supportsTLS13 {
             var named: Self = []
-            for suite in suites.numbers { named.formUnion(Self.named(by: suite)) }
+            for suite in suites.uint16Values { named.formUnion(Self.keyTypesImplied(by: suite)) }
             kinds.formIntersection(named)
         }
         // A client that supports none gets the default certificate, and then an alert.
         self = kinds.isEmpty ? .all : kinds
     }
 
-    private static func signed(by algorithm: Int, _ supportsTLS13: Bool) -> Self {
+    private static func keyTypesSigned(by algorithm: Int, _ supportsTLS13: Bool) -> Self {
         switch algorithm {
         case 0x0804, 0x0805, 0x0806: .rsa
         case 0x0201, 0x0401, 0x0501, 0x0601: supportsTLS13 ? [] : .rsa
@@ -67,7 +69,7 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
     }
 
     /// The key types implied by one of the server's cipher suites (``TLSCiphers``).
-    private static func named(by suite: Int) -> Self {
+    private static func keyTypesImplied(by suite: Int) -> Self {
         switch suite {
         case 0xC009, 0xC00A, 0xC02B, 0xC02C, 0xCCA9: [.ecdsa, .ed25519]
         case 0xC013, 0xC014, 0xC02F, 0xC030, 0xCCA8, 0x002F, 0x0035, 0x009C, 0x009D: .rsa
@@ -78,10 +80,10 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
 
 extension TLSCursor {
     /// The remaining bytes as 16-bit integers, ignoring an odd trailing byte.
-    fileprivate var numbers: [Int] {
+    fileprivate var uint16Values: [Int] {
         var rest = self
-        var numbers: [Int] = []
-        while let number = rest.number(bytes: 2) { numbers.append(number) }
-        return numbers
+        var uint16Values: [Int] = []
+        while let number = rest.readInteger(bytes: 2) { uint16Values.append(number) }
+        return uint16Values
     }
 }

@@ -28,17 +28,17 @@ package struct ClientHello: Equatable, Sendable {
     /// Duplicate extensions are rejected (RFC 8446 section 4.2), because the server might read a different copy.
     init?(body: UnsafeRawBufferPointer) {
         var cursor = TLSCursor(body)
-        guard cursor.skip(34), cursor.vector(lengthBytes: 1) != nil, let suites = cursor.vector(lengthBytes: 2),
-            cursor.vector(lengthBytes: 1) != nil
+        guard cursor.skip(34), cursor.readVector(lengthBytes: 1) != nil, let suites = cursor.readVector(lengthBytes: 2),
+            cursor.readVector(lengthBytes: 1) != nil
         else { return nil }
         self.init(serverName: nil)
         // Before TLS 1.2 there may be no extensions at all.
         if cursor.isEmpty { return }
-        guard var extensions = cursor.vector(lengthBytes: 2), cursor.isEmpty else { return nil }
+        guard var extensions = cursor.readVector(lengthBytes: 2), cursor.isEmpty else { return nil }
         var seen: (name: Bool, protocols: Bool) = (false, false)
         var algorithms: TLSCursor?
         while !extensions.isEmpty {
-            guard let kind = extensions.number(bytes: 2), let data = extensions.vector(lengthBytes: 2) else {
+            guard let kind = extensions.readInteger(bytes: 2), let data = extensions.readVector(lengthBytes: 2) else {
                 return nil
             }
             switch kind {
@@ -52,10 +52,10 @@ package struct ClientHello: Equatable, Sendable {
                 protocols = names
             case Extension.signatures:
                 var list = data
-                algorithms = list.vector(lengthBytes: 2)
+                algorithms = list.readVector(lengthBytes: 2)
             case Extension.versions:
                 var list = data
-                let versions = list.vector(lengthBytes: 1)?.bytes ?? UnsafeRawBufferPointer(start: nil, count: 0)
+                let versions = list.readVector(lengthBytes: 1)?.bytes ?? UnsafeRawBufferPointer(start: nil, count: 0)
                 supportsTLS13 = stride(from: 0, to: versions.count - 1, by: 2)
                     .contains { versions[$0] == 3 && versions[$0 + 1] == 4 }
             default:
@@ -68,8 +68,8 @@ package struct ClientHello: Equatable, Sendable {
     /// Parses the SNI extension, which must hold exactly one name; nil if malformed.
     private static func serverName(_ data: TLSCursor) -> String? {
         var data = data
-        guard var list = data.vector(lengthBytes: 2), data.isEmpty, list.number(bytes: 1) == 0,
-            let name = list.vector(lengthBytes: 2)?.bytes, list.isEmpty, !name.isEmpty, name.count <= 255,
+        guard var list = data.readVector(lengthBytes: 2), data.isEmpty, list.readInteger(bytes: 1) == 0,
+            let name = list.readVector(lengthBytes: 2)?.bytes, list.isEmpty, !name.isEmpty, name.count <= 255,
             name.allSatisfy({ (0x21...0x7E).contains($0) })
         else { return nil }
         // Strip the trailing dot of a fully qualified name.
@@ -79,10 +79,10 @@ package struct ClientHello: Equatable, Sendable {
 
     private static func protocols(_ data: TLSCursor) -> [String]? {
         var data = data
-        guard var list = data.vector(lengthBytes: 2), data.isEmpty, !list.isEmpty else { return nil }
+        guard var list = data.readVector(lengthBytes: 2), data.isEmpty, !list.isEmpty else { return nil }
         var names: [String] = []
         while !list.isEmpty {
-            guard let name = list.vector(lengthBytes: 1)?.bytes, !name.isEmpty else { return nil }
+            guard let name = list.readVector(lengthBytes: 1)?.bytes, !name.isEmpty else { return nil }
             names.append(String(decoding: name, as: UTF8.self))
         }
         return names

@@ -13,13 +13,13 @@ package struct ClientHelloReader: Sendable {
     /// The maximum ClientHello size, excluding its header.
     ///
     /// This matches BoringSSL, and so most of the web.
-    package static let lengthMax = 16_384
+    package static let maxLength = 16_384
     /// The maximum input size, which stops an endless stream of tiny records.
-    package static let bytesMax = 2 * lengthMax
+    package static let maxBytes = 2 * maxLength
 
     /// The lengths of the headers of a record, and of a handshake message.
-    private static let recordHeader = 5
-    private static let messageHeader = 4
+    private static let recordHeaderLength = 5
+    private static let messageHeaderLength = 4
 
     /// Where the next record begins.
     private var position = 0
@@ -35,28 +35,28 @@ package struct ClientHelloReader: Sendable {
         while position < bytes.count {
             // A handshake record has type 22 and major version 3. The minor version is ignored.
             guard bytes[position] == 22, bytes.count == position + 1 || bytes[position + 1] == 3 else { return .absent }
-            guard bytes.count >= position + Self.recordHeader else { return .incomplete }
+            guard bytes.count >= position + Self.recordHeaderLength else { return .incomplete }
             let length = Int(bytes[position + 3]) << 8 | Int(bytes[position + 4])
-            let (start, end) = (position + Self.recordHeader, position + Self.recordHeader + length)
-            guard length > 0, length <= Self.lengthMax, end <= Self.bytesMax else { return .absent }
+            let (start, end) = (position + Self.recordHeaderLength, position + Self.recordHeaderLength + length)
+            guard length > 0, length <= Self.maxLength, end <= Self.maxBytes else { return .absent }
             guard bytes.count >= end else { return .incomplete }
             message += bytes[start..<end]
             position = end
-            if let outcome = outcome() { return outcome }
+            if let outcome = parseBufferedMessage() { return outcome }
         }
         return .incomplete
     }
 
     /// Parses the buffered message; nil while it is incomplete.
-    private func outcome() -> Outcome? {
+    private func parseBufferedMessage() -> Outcome? {
         guard message.first == 1 else { return .absent }
-        guard message.count >= Self.messageHeader else { return nil }
+        guard message.count >= Self.messageHeaderLength else { return nil }
         let length = Int(message[1]) << 16 | Int(message[2]) << 8 | Int(message[3])
-        guard length <= Self.lengthMax else { return .absent }
-        let end = Self.messageHeader + length
+        guard length <= Self.maxLength else { return .absent }
+        let end = Self.messageHeaderLength + length
         guard message.count >= end else { return nil }
         let hello = message.withUnsafeBytes {
-            ClientHello(body: UnsafeRawBufferPointer(rebasing: $0[Self.messageHeader..<end]))
+            ClientHello(body: UnsafeRawBufferPointer(rebasing: $0[Self.messageHeaderLength..<end]))
         }
         return hello.map(Outcome.complete) ?? .absent
     }

@@ -14,13 +14,13 @@ struct TLSCursor {
     mutating func skip(_ count: Int) -> Bool { take(count) != nil }
 
     /// Reads a big-endian integer; nil if too few bytes remain.
-    mutating func number(bytes count: Int) -> Int? {
+    mutating func readInteger(bytes count: Int) -> Int? {
         take(count)?.reduce(0) { $0 << 8 | Int($1) }
     }
 
     /// Reads a length-prefixed vector; nil if it is truncated.
-    mutating func vector(lengthBytes: Int) -> TLSCursor? {
-        guard let length = number(bytes: lengthBytes) else { return nil }
+    mutating func readVector(lengthBytes: Int) -> TLSCursor? {
+        guard let length = readInteger(bytes: lengthBytes) else { return nil }
         return take(length).map { TLSCursor($0) }
     }
 

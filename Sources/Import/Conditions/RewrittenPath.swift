@@ -40,16 +40,18 @@ struct RewrittenPath {
     var when: ConditionExpression
     var kind: Kind
     /// The preceding rewrite, if any.
-    var earlier: [Self] = []
+    var earlierRewrites: [Self] = []
 
     /// Whether a condition on the rewritten path can be translated into one on the original path.
     func canTranslate(_ expression: ConditionExpression) -> Bool {
         switch expression {
         case .condition(let condition):
             condition.subject != .path
-                || earlier.allSatisfy { $0.canTranslate(expression) }
+                || earlierRewrites.allSatisfy { $0.canTranslate(expression) }
                     && condition.patterns.allSatisfy { pattern in
-                        originalPaths(for: pattern).map { before in earlier.allSatisfy { $0.canTranslate(before) } }
+                        originalPaths(for: pattern).map { before in
+                            earlierRewrites.allSatisfy { $0.canTranslate(before) }
+                        }
                             ?? false
                     }
         case .not(let inner): canTranslate(inner)
@@ -97,7 +99,7 @@ struct RewrittenPath {
     }
 
     private func undoingEarlierRewrites(_ expression: ConditionExpression) -> ConditionExpression {
-        earlier.reduce(expression) { $1.undoingRewrite(in: $0) }
+        earlierRewrites.reduce(expression) { $1.undoingRewrite(in: $0) }
     }
 
     /// The original paths that match the pattern after this rewrite, or nil if unknown.
@@ -128,7 +130,7 @@ struct RewrittenPath {
 
 extension ImportedRoute {
     /// The route's path rewrite, or nil if backends receive the original path.
-    var newPath: RewrittenPath.Kind? {
+    var pathRewrite: RewrittenPath.Kind? {
         if let path = settings["rewrite.path"]?.text { return RewrittenPath.Kind(template: path) }
         guard let new = settings["rewrite.path_prefix"]?.text else { return nil }
         return captures.prefix.map { .prefix(old: $0.withTrailingSlash, new: new.withTrailingSlash) } ?? .other

@@ -5,15 +5,15 @@ struct SimplifiedRewrite {
     var condition: ConditionExpression
     var target: String
     /// The new prefix, if only a prefix is replaced.
-    var prefix: String?
+    var newPrefix: String?
     /// The old prefix, if only a prefix is replaced.
     private(set) var replacedPrefix: String?
     /// The full-path regex whose capture groups the target references.
-    let expression: String
+    let pathRegex: String
 
     init(_ expression: String, _ target: String) {
         self.target = target
-        self.expression = Pattern(kind: .regexSearch, text: expression).regex
+        self.pathRegex = Pattern(kind: .regexSearch, text: expression).regex
         condition = .condition(.path, [Pattern(kind: .regexSearch, text: expression)])
         let core = expression.trimmingPrefix("^")
         switch core.hasSuffix("$") ? core.dropLast() : core {
@@ -27,8 +27,10 @@ struct SimplifiedRewrite {
 
     /// The effect of the rewrite on later conditions.
     var kind: RewrittenPath.Kind {
-        guard let prefix, let replacedPrefix else { return .init(template: target.replacing("$uri", with: "${path}")) }
-        return .prefix(old: replacedPrefix.withTrailingSlash, new: prefix.withTrailingSlash)
+        guard let newPrefix, let replacedPrefix else {
+            return .init(template: target.replacing("$uri", with: "${path}"))
+        }
+        return .prefix(old: replacedPrefix.withTrailingSlash, new: newPrefix.withTrailingSlash)
     }
 
     private mutating func replaceWholePath(_ target: String) {
@@ -48,7 +50,7 @@ struct SimplifiedRewrite {
             return
         }
         let rest = String(target.dropLast(ending.count))
-        prefix = rest.isEmpty ? "/" : rest
+        newPrefix = rest.isEmpty ? "/" : rest
         let old = MatchBuilder.withoutTrailingSlash(String(match.output.1))
         replacedPrefix = old
         condition = .condition(.path, [Pattern(kind: .prefix, text: old + "/")])

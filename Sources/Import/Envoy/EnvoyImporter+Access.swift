@@ -41,7 +41,7 @@ extension EnvoyImporter {
             chain.tlsContext?["require_client_certificate"]?.isTrue ?? false
         }
         func rejection(_ text: String, _ line: Int, _ advice: String) -> [RoutingStep] {
-            [.route(.constant(true), .status(403, comments: [remarks.add(.refused, text, at: position(line), advice)]))]
+            [.route(.constant(true), .status(403, comments: [remarks.add(.denied, text, at: position(line), advice)]))]
         }
         guard let own = checks(chain) else { return [] }
         let common = chain.tlsContext?["common_tls_context"]
@@ -115,7 +115,7 @@ extension EnvoyImporter {
         let names = wanted.compactMap { $0["exact"]?.text }.filter { !Self.credentialHeaders.contains($0.lowercased()) }
         let prefixes = wanted.compactMap { $0["prefix"]?.text?.lowercased() }
         let matchingHeaders = known.fields.filter { name in prefixes.contains(where: name.lowercased().hasPrefix) }
-        listener.settings["forward_auth.pool"] = .text(NameSanitizer.name(cluster))
+        listener.settings["forward_auth.pool"] = .text(NameSanitizer.sanitize(cluster))
         listener.settings["forward_auth.path"] = .text(known.path)
         let fields = (names + matchingHeaders).map { Setting.text($0) }
         if !fields.isEmpty { listener.settings["forward_auth.copy_headers"] = .list(fields) }
@@ -150,7 +150,7 @@ extension EnvoyImporter {
         return [
             .route(
                 .constant(true),
-                .status(403, comments: [remarks.add(.refused, text, at: position(filter.line), advice)])
+                .status(403, comments: [remarks.add(.denied, text, at: position(filter.line), advice)])
             )
         ]
     }

@@ -9,7 +9,12 @@ extension EnvoyImporter {
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.origins(of: match)
             if found.isEmpty {
-                remarks.add(.missing, "cors", at: position(match.line), "these origins are denied: set cors.origins")
+                remarks.add(
+                    .notImported,
+                    "cors",
+                    at: position(match.line),
+                    "these origins are denied: set cors.origins"
+                )
             }
             for origin in found where !origins.contains(origin) { origins.append(origin) }
         }

@@ -5,7 +5,7 @@ import ApusConfiguration
 extension EnvoyImporter {
     /// Reads a cluster, which may be incomplete.
     func readCluster(_ cluster: YAMLDocument) {
-        let index = site.pool(named: NameSanitizer.name(cluster["name"]?.text ?? "web"))
+        let index = site.findOrAddPool(named: NameSanitizer.sanitize(cluster["name"]?.text ?? "web"))
         var pool = site.pools[index]
         pool.comments = reportDirectives(cluster, "cluster")
         let algorithms = [
@@ -175,7 +175,7 @@ extension EnvoyImporter {
         }
         for entry in checks?.entries ?? [] where !["trusted_ca", "max_verify_depth"].contains(entry.key) {
             let advice = "Apus verifies backend certificates only against tls.ca and tls.server_name"
-            pool.comments.append(remarks.add(.missing, entry.key, at: position(entry.line), advice))
+            pool.comments.append(remarks.add(.notImported, entry.key, at: position(entry.line), advice))
         }
         tls["server_name"] = context["sni"]?.text.map { .text($0) }
         let pair = common?["tls_certificates"]?.elements.first

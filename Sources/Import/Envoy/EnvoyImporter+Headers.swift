@@ -19,7 +19,7 @@ extension EnvoyImporter {
                 }
                 let action =
                     header["append_action"]?.text ?? (header["append"]?.text == "false" ? "OVERWRITE" : "APPEND")
-                add(name, Self.template(value), action, direction, &settings)
+                addHeader(name, Self.template(value), action, direction, &settings)
             }
             let removed = (level["\(direction)_headers_to_remove"]?.elements ?? []).compactMap {
                 $0.text.map { Setting.text($0) }
@@ -28,7 +28,7 @@ extension EnvoyImporter {
         }
     }
 
-    private func add(
+    private func addHeader(
         _ name: String,
         _ value: String,
         _ action: String,

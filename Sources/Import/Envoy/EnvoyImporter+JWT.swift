@@ -24,8 +24,10 @@ extension EnvoyImporter {
             let prefix = rule["match", "prefix"]?.text
             // A rule that requires no token must match exactly the same paths as in Envoy.
             let applies = condition(rule["match"], allowsPartialSegment: wanted == nil && prefix != "/")
-            guard !applies.hasUnknown else {
-                steps.append(.route(applies, rejection(rule, "its match has no equivalent: add routes with jwt")))
+            guard !applies.hasUnknownCondition else {
+                steps.append(
+                    .route(applies, jwtRejectionRoute(rule, "its match has no equivalent: add routes with jwt"))
+                )
                 continue
             }
             steps.append(.route(applies, wanted.map { requiringJWT(route, for: $0) } ?? route))
@@ -46,16 +48,17 @@ extension EnvoyImporter {
     private func requiringJWT(_ route: ImportedRoute, for wanted: YAMLDocument) -> ImportedRoute {
         let choice = wanted["provider_and_audiences"] ?? wanted
         guard let provider = choice["provider_name"]?.text.flatMap({ jwtConfig?["providers"]?[$0] }) else {
-            return rejection(wanted, "a route supports only one JWT provider: set jwt on the route")
+            return jwtRejectionRoute(wanted, "a route supports only one JWT provider: set jwt on the route")
         }
         if let narrow = provider.entries.first(where: { Self.unsupportedJWTChecks.contains($0.key) }) {
-            return rejection(
+            return jwtRejectionRoute(
                 narrow.document,
                 "\(narrow.key) has no equivalent: set jwt and check this in the backend"
             )
         }
-        guard let settings = Self.settings(of: provider, audiences: choice["audiences"] ?? provider["audiences"]) else {
-            return rejection(provider, "save the keys to a file and set jwt.jwks_file")
+        guard let settings = Self.jwtSettings(of: provider, audiences: choice["audiences"] ?? provider["audiences"])
+        else {
+            return jwtRejectionRoute(provider, "save the keys to a file and set jwt.jwks_file")
         }
         var route = route
         route.comments += reportDirectives(provider, "provider")
@@ -73,7 +76,7 @@ extension EnvoyImporter {
     private static let unsupportedJWTChecks: Set = ["subjects", "require_expiration", "max_lifetime"]
 
     /// The value of `jwt` for a provider; nil where its keys are neither in a file nor at a URL.
-    private static func settings(of provider: YAMLDocument, audiences: YAMLDocument?) -> Settings? {
+    private static func jwtSettings(of provider: YAMLDocument, audiences: YAMLDocument?) -> Settings? {
         var settings = Settings()
         settings["jwks_url"] = provider["remote_jwks", "http_uri", "uri"]?.text.map { .text($0) }
         settings["jwks_file"] = provider["local_jwks", "filename"]?.text.map { .text($0) }
@@ -93,7 +96,7 @@ extension EnvoyImporter {
         return settings
     }
 
-    private func rejection(_ part: YAMLDocument, _ advice: String) -> ImportedRoute {
-        .status(403, comments: [remarks.add(.refused, "jwt_authn", at: position(part.line), advice)])
+    private func jwtRejectionRoute(_ part: YAMLDocument, _ advice: String) -> ImportedRoute {
+        .status(403, comments: [remarks.add(.denied, "jwt_authn", at: position(part.line), advice)])
     }
 }

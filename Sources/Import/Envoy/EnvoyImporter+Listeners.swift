@@ -5,14 +5,14 @@ import ApusConfiguration
 extension EnvoyImporter {
     func readListener(_ document: YAMLDocument) {
         guard let address = Self.address(document["address"]) else {
-            remarks.add(.missing, "listener", at: position(document.line), "no supported listen address")
+            remarks.add(.notImported, "listener", at: position(document.line), "no supported listen address")
             return
         }
         var comments = reportDirectives(document, "listener")
         let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
         if isUDP {
             let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
-            comments.append(remarks.add(.missing, "listener for UDP", at: position(document.line), advice))
+            comments.append(remarks.add(.notImported, "listener for UDP", at: position(document.line), advice))
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
             site.hasListeners = true
@@ -20,7 +20,7 @@ extension EnvoyImporter {
         }
         let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
         var listener = ImportedConfig.Listener(
-            name: NameSanitizer.unique(name, taken: site.listeners.map(\.name)),
+            name: NameSanitizer.uniqueName(name, taken: site.listeners.map(\.name)),
             address: address.text
         )
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
@@ -30,14 +30,14 @@ extension EnvoyImporter {
             comments += reportDirectives(chain, "filter_chain")
             if readTLS(chain, &listener) { isSecure = true }
             let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
-            let others = self.otherConditions(chain["filter_chain_match"])
+            let others = self.nonSNIConditions(chain["filter_chain_match"])
             let guards = clientCertificateChecks(chain, among: chains, &listener)
             for filter in chain["filters"]?.elements ?? [] {
                 let config = filter["typed_config"] ?? filter["config"] ?? filter
                 switch filter["name"]?.text?.split(separator: ".").last {
                 case "http_connection_manager":
                     let inner = guards + readConnectionManager(config, &listener)
-                    steps.append(.group(.all([Self.names(names, .host), others]).simplified, inner))
+                    steps.append(.group(.all([Self.hostnameCondition(names, .host), others]).simplified, inner))
                 case "tcp_proxy":
                     listener.kind = .tcp
                     comments += reportDirectives(config, "tcp_proxy")
@@ -48,15 +48,18 @@ extension EnvoyImporter {
                         remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
                     }
                     if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
-                        let when = ConditionExpression.all([Self.names(names, .serverName), others]).simplified
+                        let when = ConditionExpression.all([Self.hostnameCondition(names, .serverName), others])
+                            .simplified
                         // TCP routes cannot match on a client certificate.
-                        steps.append(.route(when, guards.isEmpty ? .pool(NameSanitizer.name(clusters)) : .status(403)))
+                        steps.append(
+                            .route(when, guards.isEmpty ? .pool(NameSanitizer.sanitize(clusters)) : .status(403))
+                        )
                     }
                 case "rbac", "ext_authz", "client_ssl_auth", "wasm":
                     steps += denyAll(filter, "add routes with match.client for the clients that may connect")
                 default:
                     let text = filter["name"]?.text ?? "filter"
-                    comments.append(remarks.add(.missing, text, at: position(filter.line), "has no equivalent"))
+                    comments.append(remarks.add(.notImported, text, at: position(filter.line), "has no equivalent"))
                     if steps.isEmpty { listener.kind = .tcp }
                 }
             }
@@ -82,7 +85,7 @@ extension EnvoyImporter {
     }
 
     /// The filter chain's match conditions other than SNI.
-    private func otherConditions(_ match: YAMLDocument?) -> ConditionExpression {
+    private func nonSNIConditions(_ match: YAMLDocument?) -> ConditionExpression {
         let parts = (match?.entries ?? []).compactMap { entry -> ConditionExpression? in
             switch entry.key {
             case "server_names", "application_protocols": return nil
@@ -95,14 +98,19 @@ extension EnvoyImporter {
                 }
                 return .condition(.client, networks.map { .exact(CIDRNotation.normalized($0)) })
             default:
-                remarks.add(.unserved, entry.key, at: position(entry.line), "unsupported match: add a separate listener")
+                remarks.add(
+                    .returns501,
+                    entry.key,
+                    at: position(entry.line),
+                    "unsupported match: add a separate listener"
+                )
                 return .unknown(entry.key)
             }
         }
         return .all(parts)
     }
 
-    private static func names(_ names: [String], _ subject: Condition.Subject) -> ConditionExpression {
+    private static func hostnameCondition(_ names: [String], _ subject: Condition.Subject) -> ConditionExpression {
         names.isEmpty ? .constant(true) : .condition(subject, names.map(domainPattern))
     }
 
@@ -127,7 +135,7 @@ extension EnvoyImporter {
                 let key = pair["private_key", "filename"]?.text
             else {
                 let advice = "save the certificate and key to files and set their paths here"
-                listener.comments.append(remarks.add(.missing, "tls_certificates", at: position(pair.line), advice))
+                listener.comments.append(remarks.add(.notImported, "tls_certificates", at: position(pair.line), advice))
                 listener.settings.append(
                     [["certificate": "/etc/apus/\(listener.name).pem"]],
                     to: ["tls", "certificates"]
@@ -192,7 +200,7 @@ extension EnvoyImporter {
             let path = config?["path"]?.text
             if let format = ["log_format", "format", "json_format"].lazy.compactMap({ config?[$0] }).first {
                 remarks.add(
-                    .missing,
+                    .notImported,
                     "log_format",
                     at: position(format.line),
                     "set log.access.format; json includes every field"
@@ -204,7 +212,7 @@ extension EnvoyImporter {
         }
         if let hops = manager["xff_num_trusted_hops"], hops.text != "0" {
             remarks.add(
-                .missing,
+                .notImported,
                 "xff_num_trusted_hops",
                 at: position(hops.line),
                 "list the downstream proxies in trusted_proxies"
@@ -215,7 +223,7 @@ extension EnvoyImporter {
         }
         var steps: [RoutingStep] = []
         (jwtConfig, hasCORS) = (nil, false)
-        for filter in manager["http_filters"]?.elements ?? [] { steps += self.filter(filter, &listener) }
+        for filter in manager["http_filters"]?.elements ?? [] { steps += self.readHTTPFilter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
         listener.comments += reportDirectives(routes, "route_config")
         streamIdleTimeout = manager["stream_idle_timeout"]?.duration
@@ -229,12 +237,12 @@ extension EnvoyImporter {
         return names.isEmpty ? "off" : .list(names.map { .text($0) })
     }
 
-    private func filter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
+    private func readHTTPFilter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
         let text = filter["name"]?.text ?? "filter"
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
-        switch EnvoyFieldTable.filters[name] {
-        case .handled, .key:
+        switch EnvoyFieldTable.filterRules[name] {
+        case .handled, .mappedKey:
             if let config, EnvoyFieldTable.nestedFields[name] != nil {
                 listener.comments += reportDirectives(config, name)
             }
@@ -268,19 +276,19 @@ extension EnvoyImporter {
         case .unneeded(let why):
             remarks.add(.unneeded, text, at: position(filter.line), why)
             return []
-        case .byArguments, .changed, .unserved: return []
-        case .refused(let advice):
+        case .byArguments, .changed, .returns501: return []
+        case .denied(let advice):
             return [
                 .route(
                     .constant(true),
-                    .status(403, comments: [remarks.add(.refused, text, at: position(filter.line), advice)])
+                    .status(403, comments: [remarks.add(.denied, text, at: position(filter.line), advice)])
                 )
             ]
-        case .missing(let advice):
-            listener.comments.append(remarks.add(.missing, text, at: position(filter.line), advice))
+        case .notImported(let advice):
+            listener.comments.append(remarks.add(.notImported, text, at: position(filter.line), advice))
         case nil:
             listener.comments.append(
-                remarks.add(.missing, text, at: position(filter.line), "has no known equivalent")
+                remarks.add(.notImported, text, at: position(filter.line), "has no known equivalent")
             )
         }
         return []

@@ -20,7 +20,12 @@ extension EnvoyImporter {
             var steps: [RoutingStep] = []
             if let required = host["require_tls"], required.text != "NONE" {
                 if required.text != "ALL" {
-                    remarks.add(.changed, "require_tls", at: position(required.line), "Apus also requires TLS for internal clients")
+                    remarks.add(
+                        .changed,
+                        "require_tls",
+                        at: position(required.line),
+                        "Apus also requires TLS for internal clients"
+                    )
                 }
                 var route = ImportedRoute(target: Settings())
                 route.target["redirect.scheme"] = "https"
@@ -31,7 +36,7 @@ extension EnvoyImporter {
             if !isAny { steps.append(.route(.constant(true), .status(404))) }
             return .group(
                 isAny ? .constant(true) : .condition(.host, Pattern.forHostHeader(domains.map(Self.domainPattern))),
-                NginxImporter.commented(steps, comments)
+                NginxImporter.addingComments(steps, comments)
             )
         }
     }
@@ -55,7 +60,7 @@ extension EnvoyImporter {
             route.target["redirect"] = Self.redirect(redirect)
             route.comments = reportDirectives(redirect, "redirect")
         } else if let action = document["route"] {
-            route = self.action(action, of: host, document["match"], &route)
+            route = self.readRouteAction(action, of: host, document["match"], &route)
         } else {
             route = .status(501)
         }
@@ -78,11 +83,11 @@ extension EnvoyImporter {
         route.comments = comments + route.comments
         route.origin = ImportedRoute.Origin(directive: "route", position: position(document.line))
         // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
-        let when = condition(document["match"], allowsPartialSegment: route.captures.groups != nil)
-        if when.hasUnknown, !route.deniesRequests {
+        let when = condition(document["match"], allowsPartialSegment: route.captures.captureRegex != nil)
+        if when.hasUnknownCondition, !route.deniesRequests {
             let advice = "the match has no equivalent in Apus: add the route manually"
-            let comment = remarks.add(.unserved, "match", at: position(document.line), advice)
-            return .route(when, .unserved(comment))
+            let comment = remarks.add(.returns501, "match", at: position(document.line), advice)
+            return .route(when, .notImplemented(comment))
         }
         return requiringJWT(route, when: when, levels: [document, host, config])
     }
@@ -95,7 +100,7 @@ extension EnvoyImporter {
                 ["basic_auth", "ext_authz"].contains(name) && entry.document["disabled"]?.isTrue == true
             guard name != "cors", name != "jwt_authn", !isOff else { continue }
             remarks.add(
-                .missing,
+                .notImported,
                 entry.key,
                 at: position(entry.line),
                 "the listener's settings also apply to these routes"
@@ -130,7 +135,12 @@ extension EnvoyImporter {
         }
         for header in match["headers"]?.elements ?? [] {
             guard let patterns = Self.matcherPatterns(header), let name = header["name"]?.text else {
-                remarks.add(.missing, "headers", at: position(header.line), "unsupported matcher: set match.headers")
+                remarks.add(
+                    .notImported,
+                    "headers",
+                    at: position(header.line),
+                    "unsupported matcher: set match.headers"
+                )
                 parts.append(.unknown("headers"))
                 continue
             }
@@ -170,7 +180,7 @@ extension EnvoyImporter {
 
     // MARK: Actions
 
-    private func action(
+    private func readRouteAction(
         _ action: YAMLDocument,
         of host: YAMLDocument,
         _ match: YAMLDocument?,
@@ -179,18 +189,18 @@ extension EnvoyImporter {
         -> ImportedRoute
     {
         route.comments = reportDirectives(action, "action")
-        if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.name(cluster)) }
+        if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.sanitize(cluster)) }
         let shares = (action["weighted_clusters", "clusters"]?.elements ?? []).compactMap { share -> Setting? in
             guard let name = share["name"]?.text else { return nil }
             if let other = share.entries.first(where: { !["name", "weight"].contains($0.key) }) {
                 remarks.add(
-                    .missing,
+                    .notImported,
                     other.key,
                     at: position(other.line),
                     "add a route for each weighted cluster, or handle this in the backend"
                 )
             }
-            return ["pool": .text(NameSanitizer.name(name)), "weight": .text(share["weight"]?.text ?? "1")]
+            return ["pool": .text(NameSanitizer.sanitize(name)), "weight": .text(share["weight"]?.text ?? "1")]
         }
         if !shares.isEmpty { route.target["pools"] = .list(shares) }
         guard !route.target.isEmpty else { return .status(501, comments: route.comments) }
@@ -208,7 +218,8 @@ extension EnvoyImporter {
         if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,
             let target = rewrite["substitution"]?.text
         {
-            route.settings["rewrite.path"] = "${map:\(map(replacing: expression, with: target, line: rewrite.line))}"
+            route.settings["rewrite.path"] =
+                "${map:\(regexRewriteMapName(replacing: expression, with: target, line: rewrite.line))}"
         }
         if let name = (action["host_rewrite_literal"] ?? action["host_rewrite"])?.text {
             route.settings["rewrite.host"] = .text(name)
@@ -226,7 +237,7 @@ extension EnvoyImporter {
         if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamIdleTimeout }
         site.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
         if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
-            route.settings["mirror.pool"] = .text(NameSanitizer.name(cluster))
+            route.settings["mirror.pool"] = .text(NameSanitizer.sanitize(cluster))
             route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.percent)
         }
         readHashKey(action, route)
@@ -234,7 +245,7 @@ extension EnvoyImporter {
     }
 
     /// Generates a map that applies a regex substitution to the path, and returns its name.
-    private func map(replacing expression: String, with target: String, line: Int) -> String {
+    private func regexRewriteMapName(replacing expression: String, with target: String, line: Int) -> String {
         let isAtStart = expression.hasPrefix("^")
         if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
             remarks.add(.changed, "regex_rewrite", at: position(line), "only the first match in a path is replaced")
@@ -245,14 +256,20 @@ extension EnvoyImporter {
         let rest = "${\(RegexCaptureGroups.count(in: expression) + shift + 1)}"
         let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
         let value = (isAtStart ? "" : "${1}") + text + rest
-        return generatedMaps.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
+        return generatedMaps.registerMap(
+            of: "${path}",
+            matching: start + "(.*)$",
+            value,
+            else: "${path}",
+            as: "rewritten"
+        )
     }
 
     private func readHashKey(_ action: YAMLDocument, _ route: ImportedRoute) {
         guard let policy = action["hash_policy"]?.elements.first, let pool = route.pools.first else { return }
-        if let name = policy["header", "header_name"]?.text { hashKeys[pool] = ["header": .text(name)] }
-        if let name = policy["cookie", "name"]?.text { hashKeys[pool] = ["cookie": .text(name)] }
-        if let name = policy["query_parameter", "name"]?.text { hashKeys[pool] = .text("${query:\(name)}") }
+        if let name = policy["header", "header_name"]?.text { hashKeysByPool[pool] = ["header": .text(name)] }
+        if let name = policy["cookie", "name"]?.text { hashKeysByPool[pool] = ["cookie": .text(name)] }
+        if let name = policy["query_parameter", "name"]?.text { hashKeysByPool[pool] = .text("${query:\(name)}") }
     }
 
     /// Converts a fractional percent to a whole percentage of at least 1.
@@ -276,7 +293,12 @@ extension EnvoyImporter {
             case "retriable-status-codes":
                 reasons += (policy["retriable_status_codes"]?.elements ?? []).compactMap { $0.text.map { .text($0) } }
             default:
-                remarks.add(.missing, "retry_on: \(reason)", at: position(policy.line), "unsupported retry condition")
+                remarks.add(
+                    .notImported,
+                    "retry_on: \(reason)",
+                    at: position(policy.line),
+                    "unsupported retry condition"
+                )
             }
         }
         var settings = Settings()

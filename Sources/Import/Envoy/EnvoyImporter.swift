@@ -42,7 +42,7 @@ extension YAMLDocument {
     }
     /// The milliseconds of a time such as `0.25s` or `{seconds: 1}`.
     var milliseconds: Int? {
-        if let text { return UnitConverter.duration(text, unit: 1_000) }
+        if let text { return UnitConverter.parseDuration(text, unit: 1_000) }
         let parts = [
             self["seconds"]?.text.flatMap(Int.init).map { $0 * 1_000 },
             self["nanos"]?.text.flatMap(Int.init).map { $0 / 1_000_000 },
@@ -59,7 +59,7 @@ final class EnvoyImporter {
     /// The configuration imported so far.
     var site = ImportedConfig()
     /// The file that is being read.
-    private var file = ""
+    private var currentFile = ""
     /// Maps generated for use in templates.
     let generatedMaps = GeneratedMaps()
     /// Static secrets (certificates and CAs) by name.
@@ -73,20 +73,20 @@ final class EnvoyImporter {
     /// Without it, Envoy ignores CORS policies.
     var hasCORS = false
     /// The `hash_key` from the routes' hash policy, by pool name.
-    var hashKeys: [String: Setting] = [:]
+    var hashKeysByPool: [String: Setting] = [:]
 
     init(remarks: RemarkCollector) { self.remarks = remarks }
 
-    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
+    func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         for source in files {
-            file = source.name
+            currentFile = source.name
             do throws(ConfigurationErrors) {
                 if let document = try YAMLDocument.read(source.bytes, file: source.name) { read(document) }
             } catch {
                 throw Importer.Failure(lines: error.errors.map(\.description))
             }
         }
-        site.add(maps: generatedMaps.all)
+        site.add(maps: generatedMaps.mapsByName)
         site.noteMatchDifferences(of: "Envoy")
         if site.listeners.contains(where: { $0.kind == .http }) {
             site.comments += [
@@ -97,7 +97,7 @@ final class EnvoyImporter {
         for index in site.pools.indices {
             let algorithm = site.pools[index].settings["algorithm"]?.text
             guard ["consistent_hash", "maglev"].contains(algorithm) else { continue }
-            site.pools[index].settings["hash_key"] = hashKeys[site.pools[index].name]
+            site.pools[index].settings["hash_key"] = hashKeysByPool[site.pools[index].name]
         }
         return site
     }
@@ -121,7 +121,7 @@ final class EnvoyImporter {
     }
 
     /// The position of a line in the current file.
-    func position(_ line: Int) -> FilePosition { FilePosition(file: file, line: line) }
+    func position(_ line: Int) -> FilePosition { FilePosition(file: currentFile, line: line) }
 
     /// Recursively reports the message's fields that are not imported exactly.
     ///

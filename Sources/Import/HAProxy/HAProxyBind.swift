@@ -9,17 +9,17 @@ struct HAProxyBind {
     private(set) var flags: Set<String> = []
 
     /// Options that are not imported.
-    private(set) var unknown: [(option: String, rule: DirectiveRule?)] = []
+    private(set) var unsupportedOptions: [(option: String, rule: DirectiveRule?)] = []
 
     /// The addresses of a `bind` line, or of the words after a section's name.
-    static func all(_ words: [String]) -> [Self] {
+    static func parseAll(_ words: [String]) -> [Self] {
         guard let addressList = words.first else { return [] }
         var options: [String: [String]] = [:]
         var flags: Set<String> = []
         var rest = words.dropFirst()
-        var unknown: [(String, DirectiveRule?)] = []
+        var unsupportedOptions: [(String, DirectiveRule?)] = []
         while let word = rest.popFirst() {
-            let option = HAProxyKeywordTable.bind[word]
+            let option = HAProxyKeywordTable.bindOptions[word]
             if option?.hasValue ?? false, let value = rest.popFirst() {
                 options[word, default: []].append(value)
             } else {
@@ -27,11 +27,11 @@ struct HAProxyBind {
             }
             switch option?.rule.resolved(for: options[word]?.suffix(1).map { $0 } ?? []) {
             case .handled, .unneeded: break
-            case let rule: unknown.append((word, rule))
+            case let rule: unsupportedOptions.append((word, rule))
             }
         }
         return addressList.split(separator: ",").flatMap { Self.addresses(String($0)) }.map { address, port in
-            Self(address: address, port: port, options: options, flags: flags, unknown: unknown)
+            Self(address: address, port: port, options: options, flags: flags, unsupportedOptions: unsupportedOptions)
         }
     }
 

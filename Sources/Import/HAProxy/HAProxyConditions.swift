@@ -6,7 +6,7 @@ struct HAProxyConditions {
     /// Reads a pattern file.
     ///
     /// Returns nil if it is missing.
-    let lines: (String) -> [String]?
+    let readPatternFile: (String) -> [String]?
     /// Collects the maps generated for conditions.
     let maps: HAProxyMaps
     /// The section's ACLs by name.
@@ -22,11 +22,11 @@ struct HAProxyConditions {
         _ section: HAProxySection,
         remarks: RemarkCollector,
         maps: HAProxyMaps,
-        lines: @escaping (String) -> [String]?
+        readPatternFile: @escaping (String) -> [String]?
     ) {
         self.maps = maps
         self.remarks = remarks
-        self.lines = lines
+        self.readPatternFile = readPatternFile
         position = section.position
         isTCP = section.listenerKind == .tcp
         for line in section.lines {
@@ -39,11 +39,11 @@ struct HAProxyConditions {
     /// The condition after `if` or `unless`; always true when there is none.
     func condition(of line: HAProxyLine) -> ConditionExpression {
         guard let index = line.words.lastIndex(where: { $0 == "if" || $0 == "unless" }) else { return .constant(true) }
-        let condition = expression(Array(line.words[(index + 1)...]))
+        let condition = parseExpression(Array(line.words[(index + 1)...]))
         return line.words[index] == "unless" ? .not(condition) : condition
     }
 
-    private func expression(_ words: [String]) -> ConditionExpression {
+    private func parseExpression(_ words: [String]) -> ConditionExpression {
         var alternatives: [[ConditionExpression]] = [[]]
         var index = 0
         while index < words.count {
@@ -95,7 +95,7 @@ struct HAProxyConditions {
         guard let first = words.first else { return .unknown("") }
         if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
             remarks.add(
-                .missing,
+                .notImported,
                 "$\(variable)",
                 at: position,
                 "a condition uses this variable: set it and import again"
@@ -109,10 +109,10 @@ struct HAProxyConditions {
         while let word = rest.popFirst() {
             switch word {
             case "-i": ignoresCase = true
-            case "-m": fetch.method = rest.popFirst()
+            case "-m": fetch.matchMethod = rest.popFirst()
             case "-n", "-M", "-u", "--": break
             case "-f":
-                guard let path = rest.popFirst(), let patterns = lines(path) else {
+                guard let path = rest.popFirst(), let patterns = readPatternFile(path) else {
                     return .unknown(words.joined(separator: " "))
                 }
                 values += patterns
@@ -166,19 +166,19 @@ struct HAProxyConditions {
 
     /// Uses a generated map to test a sample that routes cannot match directly.
     private func mapCondition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
-        let method = fetch.method ?? "str"
+        let method = fetch.matchMethod ?? "str"
         var fetch = fetch
         fetch.converters.removeAll { ["lower", "upper"].contains($0) }
         guard !["hdr_ip", "int", "bool", "ip", "len"].contains(where: { fetch.name.hasSuffix($0) || method == $0 }),
-            let name = HAProxyTemplate.name(of: fetch, maps)
+            let name = HAProxyTemplate.variableName(of: fetch, maps)
         else { return nil }
         if name.hasPrefix("map:"), method == "found" { return .condition(.map(String(name.dropFirst(4))), [.anything]) }
         let key =
             HAProxyTemplate.samplesWithQuery.contains(fetch.name)
-            ? "${\(name)}" + HAProxyTemplate.query(maps) : "${\(name)}"
+            ? "${\(name)}" + HAProxyTemplate.querySuffixTemplate(maps) : "${\(name)}"
         let patterns = values.map { pattern($0, method, ignoresCase: false).regex }
         let whole = method == "found" || values.isEmpty ? "." : "^(?:\(patterns.joined(separator: "|")))$"
-        let mapName = maps.generatedMaps.name(
+        let mapName = maps.generatedMaps.registerMap(
             of: key,
             matching: (ignoresCase ? "(?i)" : "") + whole,
             "1",
@@ -203,20 +203,20 @@ struct HAProxyConditions {
         if known == .serverName, !isTCP { known = .host }
         // For a path with its query, only a prefix match can become a path match.
         if HAProxyTemplate.samplesWithQuery.contains(fetch.name),
-            fetch.method != "beg" || values.contains(where: { $0.contains("?") })
+            fetch.matchMethod != "beg" || values.contains(where: { $0.contains("?") })
         {
             return nil
         }
-        if known == .path, let length = Self.length(fetch, values) { return .condition(.path, [length]) }
+        if known == .path, let length = Self.lengthPattern(fetch, values) { return .condition(.path, [length]) }
         guard let subject = known ?? maps.name(of: fetch).map({ .map($0) }) else { return nil }
-        if fetch.method == "found" { return .condition(subject, [.anything]) }
-        if ["bool", "int", "len", "ip", "bin"].contains(fetch.method) { return nil }
+        if fetch.matchMethod == "found" { return .condition(subject, [.anything]) }
+        if ["bool", "int", "len", "ip", "bin"].contains(fetch.matchMethod) { return nil }
         // A client can put any address in a header, so this is not a test of the client's IP.
         if fetch.name.hasSuffix("hdr_ip") { return nil }
         guard !values.isEmpty else { return .condition(subject, [.anything]) }
         if subject == .client { return .condition(.client, values.map { .exact(CIDRNotation.normalized($0)) }) }
         let ignoresCase = ignoresCase && subject != .host && subject != .serverName && subject != .method
-        var patterns = values.map { pattern($0, fetch.method ?? "str", ignoresCase: ignoresCase) }
+        var patterns = values.map { pattern($0, fetch.matchMethod ?? "str", ignoresCase: ignoresCase) }
         if [.host, .serverName].contains(subject) { patterns = patterns.flatMap(\.hostnamePatterns) }
         if subject == .host, HAProxyFetch.portStrippingConverters.isDisjoint(with: fetch.converters) {
             return .condition(.host, Pattern.forHostHeader(patterns))
@@ -228,8 +228,10 @@ struct HAProxyConditions {
     }
 
     /// The pattern for a length test such as `gt 60`, or nil for other tests.
-    private static func length(_ fetch: HAProxyFetch, _ values: [String]) -> Pattern? {
-        guard fetch.method == "len", values.count == 2, let count = Int(values[1]), count < 60_000 else { return nil }
+    private static func lengthPattern(_ fetch: HAProxyFetch, _ values: [String]) -> Pattern? {
+        guard fetch.matchMethod == "len", values.count == 2, let count = Int(values[1]), count < 60_000 else {
+            return nil
+        }
         let quantifiers = [
             "gt": "{\(count + 1),}", "ge": "{\(count),}", "lt": "{0,\(max(count - 1, 0))}", "le": "{0,\(count)}",
             "eq": "{\(count)}",

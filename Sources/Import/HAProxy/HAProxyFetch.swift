@@ -7,33 +7,33 @@ struct HAProxyFetch {
     /// The text in the parentheses.
     var argument: String
     /// The matching method: `str`, `beg`, `reg` and so on; nil for the default.
-    var method: String?
+    var matchMethod: String?
     /// The converters, which change the value before it is compared.
     var converters: [String]
 
-    private static let methods = [
+    private static let matchMethodsBySuffix = [
         "_beg": "beg", "_end": "end", "_reg": "reg", "_sub": "sub", "_dir": "dir", "_dom": "dom",
         "_len": "len",
     ]
 
     init(_ text: String) {
-        let parts = Self.split(text)
+        let parts = Self.splitAtCommas(text)
         var first = parts[0]
         argument = ""
         if let open = first.firstIndex(of: "("), first.hasSuffix(")") {
             argument = String(first[first.index(after: open)...].dropLast())
             first = String(first[..<open])
         }
-        for (ending, method) in Self.methods where first.hasSuffix(ending) && first != "req_len" {
+        for (ending, method) in Self.matchMethodsBySuffix where first.hasSuffix(ending) && first != "req_len" {
             first.removeLast(ending.count)
-            self.method = method
+            self.matchMethod = method
         }
         name = first
         converters = Array(parts.dropFirst())
     }
 
     /// The parts between commas, except for commas in parentheses.
-    static func split(_ text: String) -> [String] {
+    static func splitAtCommas(_ text: String) -> [String] {
         var parts = [""]
         var depth = 0
         for character in text {

@@ -6,17 +6,20 @@ struct HAProxyHealthCheck {
     private(set) var settings: Settings?
 
     init(_ section: HAProxySection, servers: [HAProxyServer], remarks: RemarkCollector) {
-        guard let server = servers.first(where: \.isChecked) else { return }
-        let http = section.last("option httpchk")
-        var settings = http.map { Self.request($0, section) } ?? Settings(entries: [.init(key: "type", value: "tcp")])
-        if http == nil, section.last("option redis-check") != nil {
+        guard let server = servers.first(where: \.hasHealthCheck) else { return }
+        let http = section.lastLine("option httpchk")
+        var settings =
+            http.map { Self.httpCheckSettings($0, section) } ?? Settings(entries: [.init(key: "type", value: "tcp")])
+        if http == nil, section.lastLine("option redis-check") != nil {
             (settings["send"], settings["expect"]) = ("PING\r\n", "+PONG")
         }
-        if http == nil, section.last("option tcp-check") != nil { Self.readTCPCheck(section, &settings, remarks) }
-        if http != nil { Self.readExpected(section, &settings, remarks) }
-        let time = { (name: String) in server.options[name].flatMap { ValueConversion.milliseconds.value([$0]) } }
+        if http == nil, section.lastLine("option tcp-check") != nil { Self.readTCPCheck(section, &settings, remarks) }
+        if http != nil { Self.readExpectRules(section, &settings, remarks) }
+        let time = { (name: String) in server.options[name].flatMap { ValueConversion.milliseconds.convert([$0]) } }
         settings["interval"] = time("inter")
-        settings["timeout"] = section.last("timeout check").flatMap { ValueConversion.milliseconds.value($0.arguments) }
+        settings["timeout"] = section.lastLine("timeout check").flatMap {
+            ValueConversion.milliseconds.convert($0.arguments)
+        }
         // The timeout defaults to the check interval.
         if settings["timeout"] == nil { settings["timeout"] = settings["interval"] }
         settings["healthy_threshold"] = server.options["rise"].map { .text($0) }
@@ -31,9 +34,14 @@ struct HAProxyHealthCheck {
                 "unhealthy backends are checked at the normal interval"
             )
         }
-        for other in servers where other.isChecked && other.checkOptions != server.checkOptions {
+        for other in servers where other.hasHealthCheck && other.checkOptions != server.checkOptions {
             let text = "check of server \(other.name)"
-            remarks.add(.changed, text, at: other.line.position, "the whole pool uses the health check of \(server.name)")
+            remarks.add(
+                .changed,
+                text,
+                at: other.line.position,
+                "the whole pool uses the health check of \(server.name)"
+            )
         }
         self.settings = settings
     }
@@ -62,7 +70,7 @@ struct HAProxyHealthCheck {
     }
 
     /// Translates `option httpchk [METHOD] [URI] [VERSION [HEADERS]]` and `http-check send` into check settings.
-    private static func request(_ line: HAProxyLine, _ section: HAProxySection) -> Settings {
+    private static func httpCheckSettings(_ line: HAProxyLine, _ section: HAProxySection) -> Settings {
         var settings = Settings()
         var method = line.arguments.count > 1 ? line.arguments[0] : nil
         var path = line.arguments.count > 1 ? line.arguments[1] : line.arguments.first
@@ -73,7 +81,7 @@ struct HAProxyHealthCheck {
             let parts = header.split(separator: ":", maxSplits: 1).map { String($0.drop { $0 == " " }) }
             if parts.count == 2 { headers.append((parts[0], parts[1])) }
         }
-        for send in section.all("http-check send") {
+        for send in section.allLines("http-check send") {
             var words = send.arguments[...]
             while let word = words.popFirst() {
                 switch word {
@@ -98,15 +106,23 @@ struct HAProxyHealthCheck {
         return settings
     }
 
-    private static func readExpected(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector)
-    {
+    private static func readExpectRules(
+        _ section: HAProxySection,
+        _ settings: inout Settings,
+        _ remarks: RemarkCollector
+    ) {
         settings["expected_statuses"] = "200-399"
-        for line in section.all("http-check expect") {
+        for line in section.allLines("http-check expect") {
             let words = line.arguments.filter { !["comment", "!"].contains($0) }
             let value = words.dropFirst().joined(separator: " ")
             switch words.first {
             case _ where line.arguments.contains("!"):
-                remarks.add(.missing, line.text, at: line.position, "set health_check.expect to the required content")
+                remarks.add(
+                    .notImported,
+                    line.text,
+                    at: line.position,
+                    "set health_check.expect to the required content"
+                )
             case "status":
                 let statuses = value.split(separator: ",").map { Setting.text(String($0)) }
                 settings["expected_statuses"] = statuses.count == 1 ? statuses[0] : .list(statuses)
@@ -115,7 +131,7 @@ struct HAProxyHealthCheck {
             case "rstatus":
                 let digit = value.drop { !$0.isNumber }.prefix(1)
                 settings["expected_statuses"] = .text("\(digit)00-\(digit)99")
-            default: remarks.add(.missing, line.text, at: line.position, "set health_check.expect")
+            default: remarks.add(.notImported, line.text, at: line.position, "set health_check.expect")
             }
         }
     }
@@ -123,17 +139,17 @@ struct HAProxyHealthCheck {
     /// Imports `tcp-check send` and the last `tcp-check expect`.
     private static func readTCPCheck(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector)
     {
-        let expected = section.all("tcp-check expect")
+        let expected = section.allLines("tcp-check expect")
         guard let last = expected.last else { return }
-        guard let response = bytes(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
+        guard let response = decodePayload(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
             remarks.add(.changed, last.text, at: last.position, "Apus health checks only open a connection")
             return
         }
         let sent = section.lines.filter { $0.name.hasPrefix("tcp-check send") }.compactMap { line in
-            bytes(line.arguments.prefix(1), as: line.name == "tcp-check send" ? "string" : "binary")
+            decodePayload(line.arguments.prefix(1), as: line.name == "tcp-check send" ? "string" : "binary")
         }.flatMap { $0 }
-        if !sent.isEmpty { write(sent, to: "send", &settings) }
-        write(response, to: "expect", &settings)
+        if !sent.isEmpty { setPayload(sent, to: "send", &settings) }
+        setPayload(response, to: "expect", &settings)
         for other in expected.dropLast() {
             remarks.add(.changed, other.text, at: other.position, "only the last expect rule is used")
         }
@@ -142,7 +158,7 @@ struct HAProxyHealthCheck {
     /// Decodes the payload of a `tcp-check` line.
     ///
     /// Returns nil for a regex.
-    private static func bytes(_ words: ArraySlice<String>, as kind: String) -> [UInt8]? {
+    private static func decodePayload(_ words: ArraySlice<String>, as kind: String) -> [UInt8]? {
         let text = words.joined(separator: " ")
         switch kind {
         case "string":
@@ -156,7 +172,7 @@ struct HAProxyHealthCheck {
         }
     }
 
-    private static func write(_ bytes: [UInt8], to key: String, _ settings: inout Settings) {
+    private static func setPayload(_ bytes: [UInt8], to key: String, _ settings: inout Settings) {
         let isText = bytes.allSatisfy { 0x20...0x7E ~= $0 || [0x0A, 0x0D].contains($0) }
         let digits = bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         settings[key] = isText ? .text(String(decoding: bytes, as: UTF8.self)) : ["hex": .text(digits)]

@@ -6,7 +6,7 @@ extension HAProxyImporter {
     /// The backends that a line can select, each with its condition.
     ///
     /// `fallback`: The steps for requests whose computed name matches no backend.
-    func backends(_ line: HAProxyLine, fallback: [RoutingStep]) -> [(ConditionExpression, [RoutingStep])] {
+    func candidateBackends(_ line: HAProxyLine, fallback: [RoutingStep]) -> [(ConditionExpression, [RoutingStep])] {
         guard let name = line.arguments.first else { return [] }
         guard name.contains("%[") else { return [(.constant(true), steps(toBackend: name, line))] }
         if let found = mapLookupRoute(name, line) ?? templatedPoolRoute(name, line) {
@@ -16,10 +16,10 @@ extension HAProxyImporter {
             let match = name.wholeMatch(
                 of: #/([^%]*)%\[(.+),map(?:_(str|beg|end|dom|reg|sub|dir))?\(([^,)]+)(?:,([^)]+))?\)\]([^%]*)/#
             )?.output,
-            let subject = HAProxyFetch(String(match.2)).subject, let entries = lines(of: String(match.4))
+            let subject = HAProxyFetch(String(match.2)).subject, let entries = readLines(of: String(match.4))
         else {
-            let comment = remarks.add(.unserved, line.text, at: line.position, "add a route for each backend")
-            return [(.constant(true), [.route(.constant(true), .unserved(comment))])]
+            let comment = remarks.add(.returns501, line.text, at: line.position, "add a route for each backend")
+            return [(.constant(true), [.route(.constant(true), .notImplemented(comment))])]
         }
         let kinds: [Substring: Pattern.Kind] = ["beg": .prefix, "end": .suffix, "reg": .regexSearch, "sub": .substring]
         func backend(_ value: some StringProtocol) -> [RoutingStep] {
@@ -44,7 +44,7 @@ extension HAProxyImporter {
         var route = ImportedRoute.pool("${map:\(map)}")
         route.origin = line.origin
         let isFound = ConditionExpression.condition(.map(map), [.anything])
-        return (maps.all[map]?["default"] == nil ? isFound : .constant(true), [.route(.constant(true), route)])
+        return (maps.mapsByName[map]?["default"] == nil ? isFound : .constant(true), [.route(.constant(true), route)])
     }
 
     /// A route whose pool name includes a value from the request, if the backends differ only in their servers.
@@ -52,7 +52,7 @@ extension HAProxyImporter {
         guard let template = HAProxyTemplate.template(name, maps),
             let parts = template.wholeMatch(of: #/([^$]*)\$\{map:([^}]+)\}([^$]*)/#)?.output
         else { return nil }
-        let names = backends.keys.filter { $0.hasPrefix(parts.1) && $0.hasSuffix(parts.3) }
+        let names = backendSections.keys.filter { $0.hasPrefix(parts.1) && $0.hasSuffix(parts.3) }
         guard !names.isEmpty, names.allSatisfy({ hasOnlyServers($0, line) }) else { return nil }
         var route = ImportedRoute.pool(template)
         route.origin = line.origin
@@ -61,7 +61,7 @@ extension HAProxyImporter {
 
     /// Whether a backend has only servers and its name is a valid pool name.
     private func hasOnlyServers(_ name: String, _ line: HAProxyLine) -> Bool {
-        guard backends[name] != nil, Self.pool(name) == name,
+        guard backendSections[name] != nil, Self.poolName(name) == name,
             case .route(.constant(true), let route)? = steps(toBackend: name, line).first
         else { return false }
         return route.settings.isEmpty && route.isProxied

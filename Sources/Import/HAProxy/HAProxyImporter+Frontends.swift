@@ -5,12 +5,14 @@ import ApusConfiguration
 extension HAProxyImporter {
     /// Imports a frontend's bind addresses and routing rules.
     func readFrontend(_ section: HAProxySection) {
-        var binds = section.all("bind").flatMap { HAProxyBind.all($0.arguments) }
+        var binds = section.allLines("bind").flatMap { HAProxyBind.parseAll($0.arguments) }
         // Old files have the address after the section's name.
-        if binds.isEmpty { binds = HAProxyBind.all(Array(section.arguments.dropFirst().filter { $0.contains(":") })) }
+        if binds.isEmpty {
+            binds = HAProxyBind.parseAll(Array(section.arguments.dropFirst().filter { $0.contains(":") }))
+        }
         let comments = reportDirectives(section)
         let hasBackend = ["use_backend", "default_backend", "server", "server-template"].contains {
-            section.last($0) != nil
+            section.lastLine($0) != nil
         }
         if !hasBackend,
             let stats = section.lines.first(where: {
@@ -19,23 +21,23 @@ extension HAProxyImporter {
         {
             let advice = "no listener is created; use apus top, apus pools or the admin API"
             site.comments.append(
-                remarks.add(.missing, "\(section.kind) \(section.name): \(stats.text)", at: stats.position, advice)
+                remarks.add(.notImported, "\(section.kind) \(section.name): \(stats.text)", at: stats.position, advice)
             )
             site.hasListeners = true
             return
         }
         site.hasListeners = true
-        for line in section.all("bind") where HAProxyBind.all(line.arguments).isEmpty {
+        for line in section.allLines("bind") where HAProxyBind.parseAll(line.arguments).isEmpty {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
                 isQUIC ? ValueConversion.http3Advice : "the address must have a port or be a Unix socket"
-            remarks.add(isQUIC ? .changed : .missing, line.text, at: line.position, advice)
+            remarks.add(isQUIC ? .changed : .notImported, line.text, at: line.position, advice)
         }
         let kind = section.listenerKind
         let steps = steps(of: section)
         for (index, bind) in binds.enumerated() {
             let port = bind.port.map { "\($0)" } ?? "unix"
-            let name = NameSanitizer.unique(
+            let name = NameSanitizer.uniqueName(
                 index == 0 ? section.name : "\(section.name)-\(port)",
                 taken: site.listeners.map(\.name)
             )
@@ -54,12 +56,12 @@ extension HAProxyImporter {
             listener.routes = RouteAssembler(listenerInfo: info, kind: kind, remarks: remarks).routes(of: steps)
             if kind == .tcp { listener.hoistLimits(of: steps) }
             listener.substituteListenPort(bind.port)
-            for (option, rule) in bind.unknown { reportBindOption(option, rule, section, &listener) }
+            for (option, rule) in bind.unsupportedOptions { reportBindOption(option, rule, section, &listener) }
             site.listeners.append(listener)
         }
         if binds.isEmpty {
             remarks.add(
-                .missing,
+                .notImported,
                 "\(section.kind) \(section.name)",
                 at: section.position,
                 "no supported listen address"
@@ -82,39 +84,40 @@ extension HAProxyImporter {
                 rule,
                 text,
                 [],
-                at: section.all("bind").first?.position ?? section.position
+                at: section.allLines("bind").first?.position ?? section.position
             )
         else {
             return
         }
         listener.comments += remarks.add([remark])
-        if remark.kind == .refused { listener.routes = listener.kind == .http ? [.status(403)] : [] }
+        if remark.kind == .denied { listener.routes = listener.kind == .http ? [.status(403)] : [] }
     }
 
     // MARK: Rules
 
     private func rules(_ section: HAProxySection) -> HAProxyRules {
-        let conditions = HAProxyConditions(section, remarks: remarks, maps: maps) { [unowned self] in lines(of: $0) }
+        let conditions = HAProxyConditions(section, remarks: remarks, maps: maps) { [unowned self] in readLines(of: $0)
+        }
         return HAProxyRules(
             section: section,
             conditions: conditions,
             remarks: remarks,
-            periods: periods,
-            users: users,
+            ratePeriodsByTable: ratePeriodsByTable,
+            userlists: userlists,
             maps: maps
         )
     }
 
     /// The steps for requests that match no `use_backend`.
     private func defaultBackendSteps(_ section: HAProxySection) -> [RoutingStep] {
-        if let line = section.last("default_backend"), let name = line.arguments.first {
+        if let line = section.lastLine("default_backend"), let name = line.arguments.first {
             return steps(toBackend: name, line)
         }
         guard section.hasServers else {
             // No server is available for these requests.
             return section.listenerKind == .http ? [.route(.constant(true), .status(503))] : []
         }
-        var route = ImportedRoute.pool(Self.pool(section.name))
+        var route = ImportedRoute.pool(Self.poolName(section.name))
         route.origin = ImportedRoute.Origin(directive: "listen \(section.name)", position: section.position)
         return [.route(.constant(true), route)]
     }
@@ -123,23 +126,25 @@ extension HAProxyImporter {
         let rules = rules(section)
         let others = defaultBackendSteps(section)
         var routing: [RoutingStep] = []
-        for line in section.all("use_backend") {
+        for line in section.allLines("use_backend") {
             let when = rules.conditions.condition(of: line)
-            guard !when.hasUnknown else {
+            guard !when.hasUnknownCondition else {
                 // The matching requests are unknown, so they must not fall through to another backend.
                 let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
-                routing.append(.route(when, .unserved(remarks.add(.unserved, line.text, at: line.position, advice))))
+                routing.append(
+                    .route(when, .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice)))
+                )
                 continue
             }
-            routing += backends(line, fallback: others).map { .group(.all([when, $0]), $1) }
+            routing += candidateBackends(line, fallback: others).map { .group(.all([when, $0]), $1) }
         }
         routing += others
         var steps = rules.steps(before: statsPageSteps(of: section) + routing)
-        if let monitor = section.last("monitor-net"), let network = monitor.arguments.first {
+        if let monitor = section.lastLine("monitor-net"), let network = monitor.arguments.first {
             let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.normalized(network))])
             steps.insert(.route(client, .status(200)), at: 0)
         }
-        if let monitor = section.last("monitor-uri"), let path = monitor.arguments.first {
+        if let monitor = section.lastLine("monitor-uri"), let path = monitor.arguments.first {
             steps.insert(.route(.condition(.path, [.exact(path)]), .status(200)), at: 0)
         }
         return steps
@@ -150,9 +155,9 @@ extension HAProxyImporter {
     /// It matches by prefix, so that these requests reach no server.
     private func statsPageSteps(of section: HAProxySection) -> [RoutingStep] {
         guard section.listenerKind == .http, let path = section.statsPath,
-            let line = section.last("stats uri") ?? section.statisticsLine
+            let line = section.lastLine("stats uri") ?? section.statisticsLine
         else { return [] }
-        remarks.add(.unserved, line.text, at: line.position, "use apus top, apus pools or the admin API")
+        remarks.add(.returns501, line.text, at: line.position, "use apus top, apus pools or the admin API")
         var when = ConditionExpression.condition(.path, [Pattern(kind: .prefix, text: path)])
         // Without the parameter, `/?stats` would take every request.
         if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
@@ -162,9 +167,9 @@ extension HAProxyImporter {
     }
 
     func steps(toBackend name: String, _ line: HAProxyLine) -> [RoutingStep] {
-        var route = ImportedRoute.pool(Self.pool(name))
+        var route = ImportedRoute.pool(Self.poolName(name))
         route.origin = line.origin
-        guard let backend = backends[name] else { return [.route(.constant(true), route)] }
+        guard let backend = backendSections[name] else { return [.route(.constant(true), route)] }
         let rules = rules(backend)
         guard backend.hasServers else {
             // Respond as HAProxy does for a backend without servers.
@@ -172,10 +177,10 @@ extension HAProxyImporter {
                 before: statsPageSteps(of: backend) + [.route(.constant(true), noServerResponse(without: backend))]
             )
         }
-        route.settings = responseSettings(backend.ownLines ?? [])
+        route.settings = responseSettings(backend.nonInheritedLines ?? [])
         route.settings[["response_headers", "add", "Set-Cookie"]] = staticCookie(of: backend).map { .text($0) }
-        let chosen = backend.all("use-server").compactMap { line -> RoutingStep? in
-            guard let pool = pool(ofServer: line, in: backend) else { return nil }
+        let chosen = backend.allLines("use-server").compactMap { line -> RoutingStep? in
+            guard let pool = makePool(ofServer: line, in: backend) else { return nil }
             var one = route
             (one.target, one.origin) = (ImportedRoute.pool(pool).target, line.origin)
             return .route(rules.conditions.condition(of: line), one)
@@ -184,16 +189,16 @@ extension HAProxyImporter {
     }
 
     /// Creates a single-server pool for `use-server` and returns its name, or nil if the server is unknown.
-    private func pool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
+    private func makePool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
         guard let name = line.arguments.first,
-            let server = backend.all("server").first(where: { $0.arguments.first == name }),
-            var pool = site.pools.first(where: { $0.name == Self.pool(backend.name) })
+            let server = backend.allLines("server").first(where: { $0.arguments.first == name }),
+            var pool = site.pools.first(where: { $0.name == Self.poolName(backend.name) })
         else { return nil }
         let address = HAProxyServer(server, common: []).address
-        pool.name = NameSanitizer.name("\(pool.name)-\(name)")
+        pool.name = NameSanitizer.sanitize("\(pool.name)-\(name)")
         pool.settings["backends"] = [.text(address)]
         pool.comments = []
-        site.pools[site.pool(named: pool.name)] = pool
+        site.pools[site.findOrAddPool(named: pool.name)] = pool
         return pool.name
     }
 
@@ -201,14 +206,14 @@ extension HAProxyImporter {
 
     /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
     private func readTrustedProxies(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {
-        for line in section.all("option forwardfor") where line.arguments.contains("if-none") {
+        for line in section.allLines("option forwardfor") where line.arguments.contains("if-none") {
             site.passesForwardedHeaders = true
         }
-        guard let line = section.last("http-request set-src") else { return }
+        guard let line = section.lastLine("http-request set-src") else { return }
         let field = HAProxyFetch(line.arguments.first ?? "").subject
         guard [.header("x-forwarded-for"), .header("x-real-ip")].contains(field) else {
             remarks.add(
-                .missing,
+                .notImported,
                 line.text,
                 at: line.position,
                 "the client IP is taken from X-Forwarded-For: set trusted_proxies"
@@ -230,16 +235,16 @@ extension HAProxyImporter {
         _ section: HAProxySection,
         _ bind: HAProxyBind
     ) {
-        listener.settings.fill(from: keys(of: .listener, in: section))
+        listener.settings.addMissingEntries(from: mappedSettings(of: .listener, in: section))
         readClientTimeouts(section, &listener)
         if listener.kind == .http {
             readTrustedProxies(of: &listener, section)
-            listener.settings.fill(from: responseSettings(section.lines))
+            listener.settings.addMissingEntries(from: responseSettings(section.lines))
         }
         if let limit = bind.options["maxconn"]?.first, Int(limit) ?? 0 > 0 {
             listener.settings["max_connections"] = .text(limit)
         }
-        let header = section.all("tcp-request connection").first { $0.arguments.first == "expect-proxy" }
+        let header = section.allLines("tcp-request connection").first { $0.arguments.first == "expect-proxy" }
         if let header, case .condition(let front) = rules(section).conditions.condition(of: header).simplified,
             front.subject == .client, !front.isNegated
         {
@@ -251,21 +256,21 @@ extension HAProxyImporter {
         guard bind.isSecure else { return }
         var certificates: [Setting] = []
         for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
-            let file = path(certificate, "crt-base")
+            let file = resolvePath(certificate, "crt-base")
             // A directory means all the certificates in it.
             let inDirectory = environment.paths(matching: file + "/*.pem")
             certificates += (inDirectory.isEmpty ? [file] : inDirectory).map { .text($0) }
         }
         for list in bind.options["crt-list"] ?? [] {
-            for line in lines(of: list) ?? [] {
+            for line in readLines(of: list) ?? [] {
                 certificates += line.split(whereSeparator: \.isWhitespace).prefix(1).map {
-                    .text(path(String($0), "crt-base"))
+                    .text(resolvePath(String($0), "crt-base"))
                 }
             }
         }
         listener.settings["tls.certificates"] = .list(certificates)
         if bind.flags.contains("strict-sni") { listener.settings["tls.strict_sni"] = "true" }
-        let words = (global.last("ssl-default-bind-options")?.arguments ?? []) + bind.flags
+        let words = (globalSection.lastLine("ssl-default-bind-options")?.arguments ?? []) + bind.flags
         let requiresTLS13 =
             (bind.options["ssl-min-ver"]?.last ?? words.drop { $0 != "ssl-min-ver" }.dropFirst().first) == "TLSv1.3"
             || !Set(words).isDisjoint(with: ["force-tlsv13", "no-tlsv12"])
@@ -275,9 +280,9 @@ extension HAProxyImporter {
         }
         let authorities = bind.options["ca-file"] ?? bind.options["ca-verify-file"]
         if let authority = authorities?.first, let mode = bind.options["verify"]?.first, mode != "none" {
-            listener.settings["tls.client_certificates.ca"] = .text(path(authority, "ca-base"))
+            listener.settings["tls.client_certificates.ca"] = .text(resolvePath(authority, "ca-base"))
             if let lists = bind.options["crl-file"]?.first {
-                listener.settings["tls.client_certificates.crl"] = .text(path(lists, "ca-base"))
+                listener.settings["tls.client_certificates.crl"] = .text(resolvePath(lists, "ca-base"))
             }
             if mode == "optional" { listener.settings["tls.client_certificates.mode"] = "optional" }
         }

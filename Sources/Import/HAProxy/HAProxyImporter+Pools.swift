@@ -4,32 +4,32 @@ import ApusConfiguration
 
 extension HAProxyImporter {
     /// The name of the pool that a section becomes.
-    static func pool(_ section: String) -> String { NameSanitizer.name(section.isEmpty ? "web" : section) }
+    static func poolName(_ section: String) -> String { NameSanitizer.sanitize(section.isEmpty ? "web" : section) }
 
     /// Reads the backends of a section.
     func readPool(_ section: HAProxySection) {
-        let index = site.pool(named: Self.pool(section.name))
+        let index = site.findOrAddPool(named: Self.poolName(section.name))
         var pool = site.pools[index]
         // The lines of a `listen` section are reported with the listeners that it becomes.
         if section.kind != "listen" { pool.comments = reportDirectives(section) }
         readBalance(section, &pool)
-        pool.settings.fill(from: keys(of: .pool, in: section))
-        if let line = section.last("retries"),
+        pool.settings.addMissingEntries(from: mappedSettings(of: .pool, in: section))
+        if let line = section.lastLine("retries"),
             line.arguments.first.flatMap(Int.init) ?? 0 >= ValueConversion.maxAttempts
         {
             remarks.add(.changed, line.text, at: line.position, ValueConversion.attemptAdvice)
         }
-        if let retry = section.last("retry-on") {
+        if let retry = section.lastLine("retry-on") {
             pool.settings["retries.on"] = Self.retryConditions(retry)
         } else if pool.settings["retries"]?.text == nil {
             site.addDefaults(["retries.on": "connect_failure"], to: &pool.settings)
         }
-        var servers = section.all("server").map { HAProxyServer($0, common: section.all("default-server")) }
-        let hasAllBackups = section.last("option allbackups") != nil
+        var servers = section.allLines("server").map { HAProxyServer($0, common: section.allLines("default-server")) }
+        let hasAllBackups = section.lastLine("option allbackups") != nil
         let backups = servers.indices.filter { servers[$0].isBackup }
         // Without allbackups only the first backup that is up serves.
         if !hasAllBackups, backups.count > 1 {
-            for (tier, index) in backups.enumerated() { servers[index].tier = min(tier + 1, 16) }
+            for (tier, index) in backups.enumerated() { servers[index].backupTier = min(tier + 1, 16) }
         }
         let names = servers.map(\.name)
         var backends: [Setting] = []
@@ -37,12 +37,12 @@ extension HAProxyImporter {
             let isNamed = names.count { $0 == server.name } == 1
             backends.append(server.setting(isNamed: isNamed))
             pool.comments += remarks.add(
-                server.unknown.compactMap {
+                server.unsupportedOptions.compactMap {
                     DirectiveRule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.position)
                 }
             )
         }
-        for template in section.all("server-template") where template.arguments.count > 2 {
+        for template in section.allLines("server-template") where template.arguments.count > 2 {
             let address = template.arguments[2]
             backends.append(
                 address.hasPrefix("_")
@@ -52,13 +52,13 @@ extension HAProxyImporter {
             servers.append(
                 HAProxyServer(
                     HAProxyLine(words: ["server"] + template.arguments.dropFirst(), position: template.position),
-                    common: section.all("default-server")
+                    common: section.allLines("default-server")
                 )
             )
         }
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         addDefaultServerTimeouts(section, servers, to: &pool.settings)
-        for server in servers { readConnections(server, &pool) }
+        for server in servers { readConnectionOptions(server, &pool) }
         if let other = servers.first(where: { $0.flags.contains("ssl") != servers[0].flags.contains("ssl") }) {
             let advice = "a pool cannot mix TLS and plaintext backends: move this one to a separate pool"
             pool.comments.append(remarks.add(.changed, other.line.text, at: other.line.position, advice))
@@ -71,7 +71,7 @@ extension HAProxyImporter {
             ]
             site.addDefaults(times, to: &pool.settings)
             if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
-                pool.settings["slow_start.window"] = ValueConversion.milliseconds.value([time])
+                pool.settings["slow_start.window"] = ValueConversion.milliseconds.convert([time])
             }
         }
         site.pools[index] = pool
@@ -103,7 +103,7 @@ extension HAProxyImporter {
     }
 
     /// Reads how to connect to a server; in Apus this is the same for all backends of a pool.
-    private func readConnections(_ server: HAProxyServer, _ pool: inout ImportedConfig.Pool) {
+    private func readConnectionOptions(_ server: HAProxyServer, _ pool: inout ImportedConfig.Pool) {
         if server.flags.contains("ssl"), pool.settings["tls"] == nil {
             var tls = Settings()
             let sni = server.options["sni"]
@@ -114,17 +114,19 @@ extension HAProxyImporter {
             if name == nil, let sni, HAProxyFetch(sni).subject == .host || sni == "ssl_fc_sni" {
                 tls["server_name"] = "${host}"
             }
-            if (server.options["verify"] ?? global.last("ssl-server-verify")?.arguments.first) == "none" {
+            if (server.options["verify"] ?? globalSection.lastLine("ssl-server-verify")?.arguments.first) == "none" {
                 tls["verify"] = "false"
             } else {
-                tls["ca"] = server.options["ca-file"].flatMap { $0.hasPrefix("@") ? nil : .text(path($0, "ca-base")) }
+                tls["ca"] = server.options["ca-file"].flatMap {
+                    $0.hasPrefix("@") ? nil : .text(resolvePath($0, "ca-base"))
+                }
                 if tls["server_name"] == nil {
                     let advice =
                         "the certificate must match the host in the address; set tls.server_name to override"
                     remarks.add(.changed, "ssl of server \(server.name)", at: server.line.position, advice)
                 }
             }
-            tls["certificate"] = server.options["crt"].map { .text(path($0, "crt-base")) }
+            tls["certificate"] = server.options["crt"].map { .text(resolvePath($0, "crt-base")) }
             pool.settings["tls"] = .mapping(
                 tls.isEmpty ? Settings(entries: [.init(key: "verify", value: "true")]) : tls
             )
@@ -137,16 +139,16 @@ extension HAProxyImporter {
     }
 
     /// Resolves a relative path against a base directory from the `global` section.
-    func path(_ path: String, _ base: String) -> String {
+    func resolvePath(_ path: String, _ base: String) -> String {
         if path.hasPrefix("/") { return path }
-        return (global.last(base)?.arguments.first ?? "/etc/haproxy") + "/" + path
+        return (globalSection.lastLine(base)?.arguments.first ?? "/etc/haproxy") + "/" + path
     }
 
     // MARK: Balancing
 
     private func readBalance(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
-        let isConsistent = section.last("hash-type")?.arguments.first == "consistent"
-        if let balance = section.last("balance") {
+        let isConsistent = section.lastLine("hash-type")?.arguments.first == "consistent"
+        if let balance = section.lastLine("balance") {
             let words = balance.arguments
             var fetch = HAProxyFetch(words.first == "hash" ? words.dropFirst().first ?? "" : words.first ?? "")
             if words.first == "url_param" { fetch.argument = words.dropFirst().first ?? "" }
@@ -162,17 +164,23 @@ extension HAProxyImporter {
             case (_, .cookie(let name)): Self.setHashKey("cookie", name, &pool)
             case (_, .query(let name)) where !name.isEmpty: Self.setHashKey("text", "${query:\(name)}", &pool)
             default:
-                if let name = HAProxyTemplate.name(of: fetch, maps) {
+                if let name = HAProxyTemplate.variableName(of: fetch, maps) {
                     Self.setHashKey("text", "${\(name)}", &pool)
                     break
                 }
                 pool.comments.append(
-                    remarks.add(.changed, balance.text, at: balance.position, "unsupported algorithm: Apus uses round robin")
+                    remarks.add(
+                        .changed,
+                        balance.text,
+                        at: balance.position,
+                        "unsupported algorithm: Apus uses round robin"
+                    )
                 )
             }
         }
         readBalanceOptions(section, &pool)
-        if let cookie = section.last("cookie"), let name = cookie.arguments.first, staticCookie(of: section) == nil {
+        if let cookie = section.lastLine("cookie"), let name = cookie.arguments.first, staticCookie(of: section) == nil
+        {
             readCookie(cookie, name, &pool)
         }
         if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.name) }),
@@ -184,14 +192,16 @@ extension HAProxyImporter {
             case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
             case .header(let name): Self.setHashKey("header", name, &pool)
             default:
-                pool.comments.append(remarks.add(.missing, stick.text, at: stick.position, "set 'sticky' or 'hash_key'"))
+                pool.comments.append(
+                    remarks.add(.notImported, stick.text, at: stick.position, "set 'sticky' or 'hash_key'")
+                )
             }
         }
     }
 
     /// Reports the `balance` options that are ignored.
     private func readBalanceOptions(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
-        guard let balance = section.last("balance") else { return }
+        guard let balance = section.lastLine("balance") else { return }
         let parts = ["len": "Apus hashes the whole path", "depth": "Apus hashes the whole path"]
             .merging(["check_post": "body parameters are ignored", "use_domain_only": "Apus hashes the whole host"]) {
                 $1
@@ -217,7 +227,7 @@ extension HAProxyImporter {
             let value = words[index + 1]
             pool.settings["sticky.cookie.\(key)"] =
                 key == "ttl"
-                ? UnitConverter.duration(value, unit: 1_000).map { .text("\($0 / 1_000)s") }
+                ? UnitConverter.parseDuration(value, unit: 1_000).map { .text("\($0 / 1_000)s") }
                 : .text(String(value.drop { $0 == "." }))
         }
         let site = words.lazy.compactMap { $0.wholeMatch(of: #/(?i)samesite=(\w+)/#)?.output.1.lowercased() }.first

@@ -17,7 +17,7 @@ extension HAProxyImporter {
             }
             guard let code = Int(status), 400...599 ~= code, path.hasPrefix("/"), path.hasSuffix(".http") else {
                 let advice = "set error_pages to a file whose name ends in .http or .html"
-                remarks.add(.missing, line.text, at: line.position, advice)
+                remarks.add(.notImported, line.text, at: line.position, advice)
                 continue
             }
             settings[["error_pages", status]] = .text(path)
@@ -54,16 +54,16 @@ extension HAProxyImporter {
             return route
         }
         var route = ImportedRoute.status(503)
-        route.settings["error_pages"] = responseSettings(section.ownLines ?? [])["error_pages"]
+        route.settings["error_pages"] = responseSettings(section.nonInheritedLines ?? [])["error_pages"]
         return route
     }
 
     /// The persistence cookie of a single-server backend, if an ACL tests its value; otherwise nil.
     func staticCookie(of section: HAProxySection) -> String? {
-        guard let line = section.last("cookie"), line.arguments.contains("insert"), let name = line.arguments.first,
+        guard let line = section.lastLine("cookie"), line.arguments.contains("insert"), let name = line.arguments.first,
             cookieConditions.contains("(\(name))") || cookieConditions.contains("\(name)=")
         else { return nil }
-        let servers = section.all("server").map { HAProxyServer($0, common: section.all("default-server")) }
+        let servers = section.allLines("server").map { HAProxyServer($0, common: section.allLines("default-server")) }
         guard servers.count == 1, let value = servers[0].options["cookie"] else {
             let advice = "the cookie contains no server name, so ACLs on it never match: set sticky.app_cookie"
             remarks.add(.changed, line.text, at: line.position, advice)

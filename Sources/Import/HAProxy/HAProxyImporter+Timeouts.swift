@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports timeouts. HAProxy has none by default, and some timeouts fall back to others.
 
 extension HAProxyImporter {
-    private static let forever: Setting = "24h"
+    private static let maxTimeout: Setting = "24h"
 
     func readClientTimeouts(_ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
         let client = section.duration("timeout client", "clitimeout")
@@ -11,19 +11,21 @@ extension HAProxyImporter {
             listener.settings["timeouts.head"] = section.duration("tcp-request inspect-delay")
             let idle = tcpIdleTimeout(section, section.milliseconds("timeout client", "clitimeout"))
             listener.settings["timeouts.idle"] = idle.flatMap(UnitConverter.formatted)
-            return site.addDefaults(["timeouts.idle": Self.forever], to: &listener.settings)
+            return site.addDefaults(["timeouts.idle": Self.maxTimeout], to: &listener.settings)
         }
         let head = section.duration("timeout http-request")
         listener.settings["timeouts.head"] = head
         listener.settings["timeouts.body"] = client
         listener.settings["timeouts.idle"] = section.duration("timeout http-keep-alive") ?? head ?? client
-        site.addDefaults(["timeouts.body": Self.forever, "timeouts.idle": Self.forever], to: &listener.settings)
+        site.addDefaults(["timeouts.body": Self.maxTimeout, "timeouts.idle": Self.maxTimeout], to: &listener.settings)
     }
 
     /// The idle timeout of a TCP section, derived from its client, server and tunnel timeouts.
     private func tcpIdleTimeout(_ section: HAProxySection, _ client: Int?) -> Int? {
-        let names = (section.all("use_backend") + section.all("default_backend")).compactMap(\.arguments.first)
-        let sections = section.hasServers ? [section] : names.compactMap { backends[$0] }
+        let names = (section.allLines("use_backend") + section.allLines("default_backend")).compactMap(
+            \.arguments.first
+        )
+        let sections = section.hasServers ? [section] : names.compactMap { backendSections[$0] }
         let times = sections.map { backend in
             backend.milliseconds("timeout tunnel")
                 ?? [client, backend.milliseconds("timeout server", "srvtimeout")].compactMap { $0 }.min()
@@ -33,7 +35,7 @@ extension HAProxyImporter {
 
     /// Adds defaults for the server timeouts that the section does not set.
     func addDefaultServerTimeouts(_ section: HAProxySection, _ servers: [HAProxyServer], to settings: inout Settings) {
-        site.addDefaults(["timeouts.response": Self.forever, "timeouts.idle": Self.forever], to: &settings)
+        site.addDefaults(["timeouts.response": Self.maxTimeout, "timeouts.idle": Self.maxTimeout], to: &settings)
         // Matches the connect timeout of Linux.
         site.addDefaults(["timeouts.connect": "2m"], to: &settings)
         guard servers.contains(where: { $0.options["maxconn"] != nil }), let connect = settings["timeouts.connect"]
@@ -45,7 +47,7 @@ extension HAProxyImporter {
 extension HAProxySection {
     /// The duration on the last line with one of these keywords.
     fileprivate func duration(_ names: String...) -> Setting? {
-        lines.last { names.contains($0.name) }.flatMap { ValueConversion.milliseconds.value($0.arguments) }
+        lines.last { names.contains($0.name) }.flatMap { ValueConversion.milliseconds.convert($0.arguments) }
     }
 
     fileprivate func milliseconds(_ names: String...) -> Int? {

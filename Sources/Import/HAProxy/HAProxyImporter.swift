@@ -7,17 +7,22 @@ final class HAProxyImporter {
     /// The configuration imported so far.
     var site = ImportedConfig()
     /// The `backend` sections, and `listen` sections with servers, by name.
-    var backends: [String: HAProxySection] = [:]
-    var global = HAProxySection(kind: "global", name: "", arguments: [], position: FilePosition(file: "", line: 1))
+    var backendSections: [String: HAProxySection] = [:]
+    var globalSection = HAProxySection(
+        kind: "global",
+        name: "",
+        arguments: [],
+        position: FilePosition(file: "", line: 1)
+    )
     /// The period for which each stick table measures rates, by the name of its section.
-    var periods: [String: String] = [:]
+    var ratePeriodsByTable: [String: String] = [:]
     /// The users of each `userlist`, by its name.
-    var users: [String: HAProxyUsers] = [:]
+    var userlists: [String: HAProxyUsers] = [:]
     /// The text of all conditions that test cookies.
     private(set) var cookieConditions = ""
     /// Maps generated for templates and conditions.
     private(set) lazy var maps = HAProxyMaps(
-        lines: { [unowned self] in lines(of: $0) },
+        lines: { [unowned self] in readLines(of: $0) },
         fileExists: { [unowned self] in (try? environment.bytes(of: $0)) != nil }
     )
 
@@ -26,20 +31,20 @@ final class HAProxyImporter {
         self.remarks = remarks
     }
 
-    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
+    func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         var sections = files.flatMap { HAProxySection.sections(of: $0.text, file: $0.name) }
-        for section in sections where section.kind == "userlist" { users[section.name] = HAProxyUsers(section) }
-        for section in sections where section.kind == "global" { global.lines += section.lines }
-        if let first = files.first { global.position.file = first.name }
-        site.comments += reportDirectives(global)
+        for section in sections where section.kind == "userlist" { userlists[section.name] = HAProxyUsers(section) }
+        for section in sections where section.kind == "global" { globalSection.lines += section.lines }
+        if let first = files.first { globalSection.position.file = first.name }
+        site.comments += reportDirectives(globalSection)
         sections = withDefaults(sections)
         for section in sections {
-            for table in section.all("stick-table") {
+            for table in section.allLines("stick-table") {
                 let rate = table.words.joined(separator: " ").firstMatch(of: #/(?:http_req|conn)_rate\(([^)]+)\)/#)
-                periods[section.name] = rate.map { String($0.output.1) }
+                ratePeriodsByTable[section.name] = rate.map { String($0.output.1) }
             }
         }
-        sections = sections.map { withEnvironment($0.withoutNegatedOptions.withVariablesInlined) }
+        sections = sections.map { expandingEnvironmentVariables($0.withoutNegatedOptions.withVariablesInlined) }
         sections = sections.map { $0.withInferredMode(among: sections) }
         cookieConditions = sections.flatMap(\.lines).filter { $0.text.contains("cook") && $0.name != "cookie" }
             .map(\.text).joined(separator: "\n")
@@ -49,7 +54,7 @@ final class HAProxyImporter {
                 if section.kind.isEmpty { site.comments += reportDirectives(section) }
                 continue
             }
-            backends[section.name] = section
+            backendSections[section.name] = section
             // Requests to a backend without servers get a 503.
             if section.hasServers || !hasFrontends {
                 readPool(section)
@@ -68,11 +73,11 @@ final class HAProxyImporter {
             let advice =
                 section.kind == "peers"
                 ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
-            site.comments.append(remarks.add(.missing, text, at: section.position, advice))
+            site.comments.append(remarks.add(.notImported, text, at: section.position, advice))
         }
         readGlobalSettings(sections)
         site.noteMatchDifferences(of: "HAProxy")
-        site.add(maps: maps.all)
+        site.add(maps: maps.mapsByName)
         return site
     }
 
@@ -92,14 +97,14 @@ final class HAProxyImporter {
                 return nil
             }
             guard ["frontend", "listen", "backend"].contains(section.kind) else { return section }
-            section.ownLines = section.lines
+            section.nonInheritedLines = section.lines
             section.lines = (from ?? defaults) + section.lines
             return section
         }
     }
 
     /// Expands the environment variables in a section's conditions, if they are set.
-    private func withEnvironment(_ section: HAProxySection) -> HAProxySection {
+    private func expandingEnvironmentVariables(_ section: HAProxySection) -> HAProxySection {
         var section = section
         for (index, line) in section.lines.enumerated() {
             let condition = line.words.lastIndex { $0 == "if" || $0 == "unless" }
@@ -121,7 +126,7 @@ final class HAProxyImporter {
     ///
     /// Returns comments for the output.
     func reportDirectives(_ section: HAProxySection) -> [String] {
-        let lines = section.ownLines ?? section.lines
+        let lines = section.nonInheritedLines ?? section.lines
         return remarks.add(
             lines.compactMap {
                 DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.position)
@@ -130,13 +135,13 @@ final class HAProxyImporter {
     }
 
     /// The Apus settings to which the directive table maps the section's lines.
-    func keys(of owner: DirectiveRule.Owner, in section: HAProxySection) -> Settings {
+    func mappedSettings(of owner: DirectiveRule.TargetSection, in section: HAProxySection) -> Settings {
         var settings = Settings()
         for line in section.lines {
-            guard case .key(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.name) else {
+            guard case .mappedKey(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.name) else {
                 continue
             }
-            switch conversion.value(line.arguments) {
+            switch conversion.convert(line.arguments) {
             case .mapping(let inner)?: for entry in inner.entries { settings["\(path).\(entry.key)"] = entry.value }
             case let value: settings[path] = value
             }
@@ -145,16 +150,16 @@ final class HAProxyImporter {
     }
 
     /// The lines of a file of patterns or of a map, without comments; nil where it cannot be read.
-    func lines(of path: String) -> [String]? {
+    func readLines(of path: String) -> [String]? {
         let candidates = [
             path,
-            NginxImporter.directory(of: global.position.file)
+            NginxImporter.directory(of: globalSection.position.file)
                 + (path.split(separator: "/").last.map(String.init) ?? ""),
         ]
         guard let bytes = candidates.lazy.compactMap({ try? self.environment.bytes(of: $0) }).first else {
-            let position = FilePosition(file: global.position.file, line: 1)
+            let position = FilePosition(file: globalSection.position.file, line: 1)
             remarks.add(
-                .absent,
+                .fileMissing,
                 path,
                 at: position,
                 "conditions and maps need this file: copy it to this host and import again"
@@ -176,23 +181,23 @@ final class HAProxyImporter {
         site.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
         let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
         site.settings["resolver.interval"] = valid.flatMap {
-            ValueConversion.milliseconds.value(Array($0.words.suffix(1)))
+            ValueConversion.milliseconds.convert(Array($0.words.suffix(1)))
         }
     }
 
     /// Reads logs and other settings for the whole node.
     private func readGlobalSettings(_ sections: [HAProxySection]) {
-        if let limit = global.last("maxconn"), let count = limit.arguments.first.flatMap(Int.init) {
+        if let limit = globalSection.lastLine("maxconn"), let count = limit.arguments.first.flatMap(Int.init) {
             site.settings["node.max_connections"] = .text("\(count)")
         }
         let logs = sections.flatMap(\.lines).contains { line in
             ["option httplog", "option tcplog"].contains(line.name)
                 || line.name == "log" && line.arguments.first == "global"
         }
-        let targets = global.all("log")
+        let targets = globalSection.allLines("log")
         if let target = targets.first, let address = target.arguments.first {
             for other in targets.dropFirst() where other.arguments.first != address {
-                remarks.add(.missing, other.text, at: other.position, "Apus supports only one syslog server")
+                remarks.add(.notImported, other.text, at: other.position, "Apus supports only one syslog server")
             }
             let isStandard = ["stdout", "stderr"].contains(address)
             if logs { site.settings["log.access"] = isStandard ? "stdout" : "syslog" }
@@ -202,7 +207,9 @@ final class HAProxyImporter {
             }
             if !isStandard { site.settings["log.syslog"] = SyslogTarget(address: address, facility: facility).settings }
         }
-        if let time = global.last("hard-stop-after"), let value = ValueConversion.milliseconds.value(time.arguments) {
+        if let time = globalSection.lastLine("hard-stop-after"),
+            let value = ValueConversion.milliseconds.convert(time.arguments)
+        {
             site.settings["drain.deadline"] = value
         }
     }

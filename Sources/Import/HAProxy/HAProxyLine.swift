@@ -31,15 +31,15 @@ struct HAProxySection {
     /// The lines inherited from `defaults`, followed by the section's own lines.
     var lines: [HAProxyLine] = []
     /// The section's own lines, if ``lines`` includes inherited ones.
-    var ownLines: [HAProxyLine]?
+    var nonInheritedLines: [HAProxyLine]?
     var position: FilePosition
 
     /// A line that enables the stats page, as any `stats` setting does.
-    var statisticsLine: HAProxyLine? { last("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
+    var statisticsLine: HAProxyLine? { lastLine("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
 
     /// The path of the stats page, or nil if it is disabled.
     var statsPath: String? {
-        guard let uri = last("stats uri")?.arguments.first ?? (statisticsLine == nil ? nil : "/haproxy") else {
+        guard let uri = lastLine("stats uri")?.arguments.first ?? (statisticsLine == nil ? nil : "/haproxy") else {
             return nil
         }
         return String(uri.prefix { $0 != "?" && $0 != ";" })
@@ -82,9 +82,9 @@ struct HAProxySection {
 
     var hasServers: Bool { lines.contains { $0.name == "server" || $0.name == "server-template" } }
 
-    func all(_ name: String) -> [HAProxyLine] { lines.filter { $0.name == name } }
+    func allLines(_ name: String) -> [HAProxyLine] { lines.filter { $0.name == name } }
     /// The last line with a keyword.
-    func last(_ name: String) -> HAProxyLine? { lines.last { $0.name == name } }
+    func lastLine(_ name: String) -> HAProxyLine? { lines.last { $0.name == name } }
 
     /// The sections of a file; lines before the first one are a section without kind.
     static func sections(of text: String, file: String) -> [Self] {

@@ -3,7 +3,7 @@ import ApusConfiguration
 /// Translates converters such as `map_beg(/etc/haproxy/paths.map)` into Apus maps.
 final class HAProxyMaps {
     let generatedMaps = GeneratedMaps()
-    var all: [String: Settings] { generatedMaps.all }
+    var mapsByName: [String: Settings] { generatedMaps.mapsByName }
     /// The lines of a map's file, without comments; nil where it cannot be read.
     private let lines: (String) -> [String]?
     /// Whether a file exists at its configured path, rather than next to the configuration.
@@ -41,8 +41,8 @@ final class HAProxyMaps {
         let ignoresCase = source.converters.contains("lower")
         source.converters.removeAll { $0 == "lower" || isHost && HAProxyFetch.portStrippingConverters.contains($0) }
         let entries = lines.map { $0.split(maxSplits: 1, whereSeparator: \.isWhitespace).map(String.init) }
-        guard let key = HAProxyTemplate.name(of: source, self), entries.allSatisfy({ $0.count == 2 }),
-            let kind = kind(converter.method, isHost: isHost, keys: entries.map { $0[0] })
+        guard let key = HAProxyTemplate.variableName(of: source, self), entries.allSatisfy({ $0.count == 2 }),
+            let kind = mapType(converter.method, isHost: isHost, keys: entries.map { $0[0] })
         else { return nil }
         var settings = Settings(entries: [.init(key: "key", value: .text("${\(key)}"))])
         settings[kind] = .text(converter.path)
@@ -53,11 +53,11 @@ final class HAProxyMaps {
         settings["default"] = converter.defaultValue.map { .text($0) }
         if ignoresCase, ["exact", "prefix"].contains(kind) { settings["ignore_case"] = "true" }
         let file = converter.path.split(separator: "/").last.map(String.init) ?? converter.path
-        return generatedMaps.name(of: settings, String(file.prefix { $0 != "." }))
+        return generatedMaps.registerMap(of: settings, String(file.prefix { $0 != "." }))
     }
 
     /// The Apus map type for an HAProxy match method, or nil if there is none.
-    private func kind(_ method: String, isHost: Bool, keys: [String]) -> String? {
+    private func mapType(_ method: String, isHost: Bool, keys: [String]) -> String? {
         switch method {
         case "str": isHost && !keys.contains { $0.hasPrefix(".") || $0.contains("*") } ? "hosts" : "exact"
         case "beg": "prefix"
@@ -71,7 +71,7 @@ final class HAProxyMaps {
 
     /// The possible values of a map, or nil if the map is unknown.
     func values(of name: String) -> [String]? {
-        guard let map = all[name] else { return nil }
+        guard let map = mapsByName[name] else { return nil }
         let table = ["exact", "hosts", "networks", "prefix", "regex"].lazy.compactMap { map[$0] }.first
         let lines = table?.text.flatMap { self.lines($0) } ?? []
         let read = lines.compactMap { $0.split(maxSplits: 1, whereSeparator: \.isWhitespace).last.map(String.init) }

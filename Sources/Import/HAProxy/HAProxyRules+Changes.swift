@@ -21,7 +21,9 @@ extension HAProxyRules {
         case "set-header", "add-header": apply = setHeader(line, words, isAdded: kind == "add-header")
         case "del-header", "rspdel", "rspidel", "reqdel", "reqidel": apply = removeHeader(line, words)
         case "reqrep", "reqirep":
-            if let words = Self.legacyPathRewrite(words) { return path(line, words, when, replaces: true) }
+            if let words = Self.legacyPathRewrite(words) {
+                return pathRewriteChanges(line, words, when, replaces: true)
+            }
             // The legacy way to rewrite the Host header.
             let match = words.dropFirst().first?.wholeMatch(of: #/Host: (\S+)/#)
             guard let host = match.map({ String($0.output.1) }) else {
@@ -29,18 +31,22 @@ extension HAProxyRules {
                 guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else {
                     return reportUnsupported(line)
                 }
-                return unserved(line, .all([when, Self.paths(of: search, ignoringCase: kind == "reqirep")]))
+                return notImplementedChanges(
+                    line,
+                    .all([when, Self.paths(of: search, ignoringCase: kind == "reqirep")])
+                )
             }
             apply = { $0["rewrite.host"] = .text(host) }
-        case "set-path", "set-uri", "set-pathq": return path(line, words, when, replaces: false)
-        case "replace-path", "replace-uri", "replace-pathq": return path(line, words, when, replaces: true)
+        case "set-path", "set-uri", "set-pathq": return pathRewriteChanges(line, words, when, replaces: false)
+        case "replace-path", "replace-uri", "replace-pathq":
+            return pathRewriteChanges(line, words, when, replaces: true)
         case "replace-header", "replace-value": return replaceHeader(line, words, when)
         case "set-query":
             let query = words.first.flatMap { HAProxyTemplate.template($0, maps) }
             apply = query.map { text in { $0["rewrite.query"] = .text(text) } }
             if query == nil { return reportUnsupported(line) }
         case "unique-id-header":
-            guard let name = words.first, section.last("unique-id-format") != nil else { return nil }
+            guard let name = words.first, section.lastLine("unique-id-format") != nil else { return nil }
             return [Change(when: .constant(true)) { $0[["request_headers", "set", name]] = "${request_id}" }]
         case "forwardfor":
             // A custom name for the client IP header.
@@ -51,12 +57,12 @@ extension HAProxyRules {
         default: return nil
         }
         guard let apply else { return nil }
-        let isRequestRule = Self.direction(line) == "request_headers"
+        let isRequestRule = Self.headersKey(line) == "request_headers"
         let name = words.first?.trimmingSuffix(":") ?? ""
         // Automatic headers already replace whatever the client sent.
         let isAutomatic = Self.automaticHeaders[name.lowercased()] != nil
         let removal = isRequestRule && !isAutomatic && !name.isEmpty ? removeHeader(line, [name]) : nil
-        guard !when.hasUnknown else {
+        guard !when.hasUnknownCondition else {
             _ = reportUnsupported(line)
             // Remove the header, so that clients cannot spoof it.
             return removal.map { [Change(when: .constant(true), apply: $0)] }
@@ -66,7 +72,7 @@ extension HAProxyRules {
     }
 
     /// The setting that the rule changes: `request_headers` or `response_headers`.
-    private static func direction(_ line: HAProxyLine) -> String {
+    private static func headersKey(_ line: HAProxyLine) -> String {
         line.name.hasPrefix("http-request") || line.name.hasPrefix("req") ? "request_headers" : "response_headers"
     }
 
@@ -75,7 +81,7 @@ extension HAProxyRules {
     /// Returns nil for an automatic header, and for an unsupported one, which is reported.
     private func setHeader(_ line: HAProxyLine, _ words: [String], isAdded: Bool) -> ((inout Settings) -> Void)? {
         guard words.count > 1 else { return nil }
-        let (name, direction) = (words[0].trimmingSuffix(":"), Self.direction(line))
+        let (name, direction) = (words[0].trimmingSuffix(":"), Self.headersKey(line))
         let lower = name.lowercased()
         if lower == "x-forwarded-proto", line.words.contains(where: { $0.contains("ssl_fc") }) { return nil }
         guard let value = HAProxyTemplate.template(words[1...].joined(separator: " "), maps) else {
@@ -91,7 +97,7 @@ extension HAProxyRules {
         // Appending to an automatic header would give it two values.
         let appends = isAdded && !(direction == "request_headers" && Self.automaticHeaders[lower] != nil)
         return { settings in
-            settings[[direction, "remove"]] = settings[[direction, "remove"]].flatMap { Self.without(name, $0) }
+            settings[[direction, "remove"]] = settings[[direction, "remove"]].flatMap { Self.removingHeader(name, $0) }
             if appends {
                 settings.append([.text(value)], to: [direction, "add", name])
             } else {
@@ -102,7 +108,7 @@ extension HAProxyRules {
 
     private func removeHeader(_ line: HAProxyLine, _ words: [String]) -> ((inout Settings) -> Void)? {
         let name = String((words.first ?? "").filter { $0 != "^" }.prefix { $0 != ":" })
-        let direction = Self.direction(line)
+        let direction = Self.headersKey(line)
         let isRequest = direction == "request_headers"
         // Host is mandatory, and automatic headers already replace whatever the client sent.
         guard !name.isEmpty,
@@ -111,7 +117,7 @@ extension HAProxyRules {
             return nil
         }
         if words.contains("-m"), !(isRequest && name.lowercased().hasPrefix("x-forwarded-")) {
-            remarks.add(.missing, line.text, at: line.position, "set \(direction).remove to each header name")
+            remarks.add(.notImported, line.text, at: line.position, "set \(direction).remove to each header name")
             return nil
         }
         return { settings in
@@ -120,14 +126,14 @@ extension HAProxyRules {
         }
     }
 
-    private static func without(_ name: String, _ list: Setting) -> Setting? {
+    private static func removingHeader(_ name: String, _ list: Setting) -> Setting? {
         let rest = list.elements.filter { $0.text?.lowercased() != name.lowercased() }
         return rest.isEmpty ? nil : .list(rest)
     }
 
     private func reportUnsupported(_ line: HAProxyLine) -> [Change]? {
         remarks.add(
-            .missing,
+            .notImported,
             line.text,
             at: line.position,
             "set request_headers, response_headers or rewrite for the routes"
@@ -144,14 +150,14 @@ extension HAProxyRules {
     }
 
     /// Replaces an unsupported path rewrite with a 501, so that no backend receives a wrong path.
-    private func unserved(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change] {
-        let comment = remarks.add(.unserved, line.text, at: line.position, "add a route with rewrite.path")
-        return [Change(when: when.simplified, response: .unserved(comment))]
+    private func notImplementedChanges(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change] {
+        let comment = remarks.add(.returns501, line.text, at: line.position, "add a route with rewrite.path")
+        return [Change(when: when.simplified, response: .notImplemented(comment))]
     }
 
     /// The change that replaces a header value if a regex matches it.
     private func replaceHeader(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression) -> [Change]? {
-        guard words.count > 2, !when.hasUnknown else { return reportUnsupported(line) }
+        guard words.count > 2, !when.hasUnknownCondition else { return reportUnsupported(line) }
         if line.name.hasSuffix("replace-value") {
             remarks.add(
                 .changed,
@@ -164,7 +170,7 @@ extension HAProxyRules {
         let text = words[2...].joined(separator: " ").replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
         guard let value = HAProxyTemplate.template(text, maps) else { return reportUnsupported(line) }
         let source = name == "host" ? "${host}" : "${header:\(name)}"
-        let map = maps.generatedMaps.name(of: source, matching: words[1], value, else: source, as: "new-\(name)")
+        let map = maps.generatedMaps.registerMap(of: source, matching: words[1], value, else: source, as: "new-\(name)")
         if name == "host" { return [Change(when: when.simplified) { $0["rewrite.host"] = "${map:\(map)}" }] }
         let isPresent = ConditionExpression.condition(.header(name), [.anything])
         return [
@@ -190,7 +196,8 @@ extension HAProxyRules {
     }
 
     /// A change of the path, or of the part of it that a regular expression matches.
-    private func path(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression, replaces: Bool) -> [Change]?
+    private func pathRewriteChanges(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression, replaces: Bool)
+        -> [Change]?
     {
         var change: SimplifiedRewrite?
         if replaces, words.count > 1 {
@@ -200,17 +207,18 @@ extension HAProxyRules {
         ) {
             let target = MatchBuilder.withoutTrailingSlash(String(match.output.2))
             change = SimplifiedRewrite("^\(match.output.1)/(.*)$", (target == "/" ? "" : target) + "/$1")
-        } else if let template = HAProxyTemplate.template(words.first ?? "", maps), !when.hasUnknown {
-            return newPath(template, when, keepsQuery: line.name.hasSuffix("path"))
+        } else if let template = HAProxyTemplate.template(words.first ?? "", maps), !when.hasUnknownCondition {
+            return setPathChanges(template, when, keepsQuery: line.name.hasSuffix("path"))
         }
-        guard let change, !when.hasUnknown else { return unserved(line, when) }
+        guard let change, !when.hasUnknownCondition else { return notImplementedChanges(line, when) }
         let target = change.target.replacing(#/\$(\d)/#) { "${\($0.output.1)}" }.replacing("$uri", with: "${path}")
-        if change.prefix == nil, target == "${path}" { return [] }
-        let captures = PathCaptures(groups: change.expression, prefix: change.replacedPrefix)
+        if change.newPrefix == nil, target == "${path}" { return [] }
+        let captures = PathCaptures(captureRegex: change.pathRegex, prefix: change.replacedPrefix)
         return [
-            Change(when: when.simplified, paths: change.condition, captures: captures, newPath: change.kind) {
+            Change(when: when.simplified, pathCondition: change.condition, captures: captures, pathRewrite: change.kind)
+            {
                 settings in
-                if let prefix = change.prefix {
+                if let prefix = change.newPrefix {
                     settings["rewrite.path_prefix"] = .text(prefix)
                 } else {
                     settings["rewrite.path"] = .text(target)
@@ -220,14 +228,14 @@ extension HAProxyRules {
     }
 
     /// The change that sets the path and, optionally, the query.
-    private func newPath(_ template: String, _ when: ConditionExpression, keepsQuery: Bool) -> [Change] {
-        let query = HAProxyTemplate.query(maps)
+    private func setPathChanges(_ template: String, _ when: ConditionExpression, keepsQuery: Bool) -> [Change] {
+        let query = HAProxyTemplate.querySuffixTemplate(maps)
         let isKept = keepsQuery || template.hasSuffix(query)
         let text = template.hasSuffix(query) ? String(template.dropLast(query.count)) : template
         let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         if text == "${path}", isKept { return [] }
         return [
-            Change(when: when.simplified, newPath: .init(template: parts[0])) { settings in
+            Change(when: when.simplified, pathRewrite: .init(template: parts[0])) { settings in
                 settings["rewrite.path"] = .text(parts[0])
                 if parts.count == 2 || !isKept { settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             }

@@ -22,8 +22,10 @@ extension HAProxyRules {
         limit["connections"] = .text("\(max(1, match.output.3 == "gt" ? count : count - 1))")
         if isRate {
             let table = match.output.2?.split(separator: ",").last.map(String.init) ?? ""
-            let period = periods[table] ?? periods[section.name] ?? periods.values.sorted().first ?? "10s"
-            limit["per"] = ValueConversion.milliseconds.value([period]) ?? "10s"
+            let period =
+                ratePeriodsByTable[table] ?? ratePeriodsByTable[section.name] ?? ratePeriodsByTable.values.sorted()
+                .first ?? "10s"
+            limit["per"] = ValueConversion.milliseconds.convert([period]) ?? "10s"
             limit["key"] = "client_ip"
         } else if section.listenerKind == .http {
             remarks.add(.changed, line.text, at: line.position, "only connections with an active request are counted")
@@ -47,7 +49,7 @@ extension HAProxySection {
     ///
     /// If unset, HTTP is assumed for a section with HTTP rules.
     var listenerKind: ImportedConfig.Kind {
-        if let mode = last("mode") { return mode.arguments.first == "http" ? .http : .tcp }
+        if let mode = lastLine("mode") { return mode.arguments.first == "http" ? .http : .tcp }
         return hasHTTPRules ? .http : .tcp
     }
 
@@ -61,8 +63,8 @@ extension HAProxySection {
 
     /// Sets `mode http` on a frontend that has no mode but uses HTTP backends, so that their rules are not lost.
     func withInferredMode(among sections: [Self]) -> Self {
-        guard kind == "frontend", last("mode") == nil, !hasHTTPRules else { return self }
-        let names = Set((all("use_backend") + all("default_backend")).compactMap(\.arguments.first))
+        guard kind == "frontend", lastLine("mode") == nil, !hasHTTPRules else { return self }
+        let names = Set((allLines("use_backend") + allLines("default_backend")).compactMap(\.arguments.first))
         let backends = sections.filter { $0.kind != "frontend" && names.contains($0.name) }
         guard backends.contains(where: { $0.listenerKind == .http }) else { return self }
         var section = self

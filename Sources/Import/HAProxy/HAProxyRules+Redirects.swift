@@ -10,8 +10,8 @@ extension HAProxyRules {
         let slash = line.words.contains("append-slash") ? "/" : ""
         // A line break would start additional headers.
         if (value("location") ?? value("prefix"))?.contains("\\n") ?? false {
-            return .unserved(
-                remarks.add(.unserved, line.text, at: line.position, "add a route with 'redirect' and these headers")
+            return .notImplemented(
+                remarks.add(.returns501, line.text, at: line.position, "add a route with 'redirect' and these headers")
             )
         }
         if let scheme = value("scheme") {
@@ -24,14 +24,15 @@ extension HAProxyRules {
             route = redirectRoute(template, status)
         } else if let target = value("prefix"), let template = HAProxyTemplate.template(target, maps) {
             let start = template == "/" ? "" : MatchBuilder.withoutTrailingSlash(template)
-            let query = line.words.contains("drop-query") ? "" : HAProxyTemplate.query(maps)
+            let query = line.words.contains("drop-query") ? "" : HAProxyTemplate.querySuffixTemplate(maps)
             route = redirectRoute(start + "${path}" + slash + query, status)
         }
         let cookie =
             value("set-cookie").map { "\($0); path=/;" }
             ?? value("clear-cookie").map { "\($0.hasSuffix("=") ? $0 : $0 + "="); path=/; Max-Age=0;" }
         if let cookie { route?.settings[["response_headers", "add", "Set-Cookie"]] = .text(cookie) }
-        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.position, "add a route with 'redirect'"))
+        return route
+            ?? .notImplemented(remarks.add(.returns501, line.text, at: line.position, "add a route with 'redirect'"))
     }
 
     /// A redirect to a URL or path, which may contain Apus variables.
@@ -39,7 +40,7 @@ extension HAProxyRules {
     /// A relative target is sent unchanged, because a downstream proxy may have terminated TLS.
     private func redirectRoute(_ target: String, _ status: Int) -> ImportedRoute {
         var route = ImportedRoute(target: Settings())
-        let query = HAProxyTemplate.query(maps)
+        let query = HAProxyTemplate.querySuffixTemplate(maps)
         let url = target.hasSuffix(query) ? target.dropLast(query.count) : target[...]
         let form = #/(https?):\/\/(\$\{host\}|[^\/:$?#]+)(?::(\d+))?((?:\/|\$\{path\})[^?#]*)?/#
         guard let parts = url.wholeMatch(of: form), !url.contains("${query}"), !url.contains(query) else {

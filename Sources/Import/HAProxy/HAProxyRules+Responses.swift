@@ -11,18 +11,18 @@ extension HAProxyRules {
         let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
         let words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
         let parts = if case .all(let parts) = when { parts } else { [when] }
-        let conditions = parts.filter(\.hasUnknown)
+        let conditions = parts.filter(\.hasUnknownCondition)
         let isRule = ["set-status", "replace-header", "replace-value"].contains(kind)
         guard ["set-header", "add-header", "del-header"].contains(kind) && !conditions.isEmpty || isRule else {
             return nil
         }
         guard let match = match(conditions), let change = responseChange(kind, words) else {
-            remarks.add(.missing, line.text, at: line.position, "set response_rules for the routes")
+            remarks.add(.notImported, line.text, at: line.position, "set response_rules for the routes")
             return []
         }
         var rule = change
         if !match.isEmpty { rule.entries.insert(.init(key: "match", value: .mapping(match)), at: 0) }
-        let rest = parts.filter { !$0.hasUnknown }
+        let rest = parts.filter { !$0.hasUnknownCondition }
         let setting = Setting.mapping(rule)
         return [Change(when: ConditionExpression.all(rest).simplified) { $0.append([setting], to: ["response_rules"]) }]
     }
@@ -64,7 +64,7 @@ extension HAProxyRules {
                 match["status"] = all.count == 1 ? .text(all[0]) : .list(all.map { .text($0) })
             case "res.hdr", "shdr", "res.fhdr":
                 let isFound = values.isEmpty || values == ["-m", "found"]
-                guard isFound || values.count == 1 && fetch.method == nil else { return nil }
+                guard isFound || values.count == 1 && fetch.matchMethod == nil else { return nil }
                 match[["headers", fetch.argument.lowercased()]] = isFound ? ["present": "true"] : .text(values[0])
             default: return nil
             }

@@ -6,9 +6,9 @@ struct HAProxyRules {
     let conditions: HAProxyConditions
     let remarks: RemarkCollector
     /// The rate period of each stick table, by section name.
-    let periods: [String: String]
+    let ratePeriodsByTable: [String: String]
     /// The users of each `userlist`, by its name.
-    let users: [String: HAProxyUsers]
+    let userlists: [String: HAProxyUsers]
     /// Collects the maps generated for templates.
     let maps: HAProxyMaps
 
@@ -16,7 +16,7 @@ struct HAProxyRules {
     struct Change {
         var when: ConditionExpression
         /// The paths that the rule's regex matches, after earlier rewrites.
-        var paths = ConditionExpression.constant(true)
+        var pathCondition = ConditionExpression.constant(true)
         /// Whether the change also applies to responses that Apus generates.
         var appliesToLocalResponses = false
         /// Whether the change restricts access, in which case it is never dropped.
@@ -24,7 +24,7 @@ struct HAProxyRules {
         /// The parts of the original path that the new path references.
         var captures: PathCaptures?
         /// The path rewrite, if any.
-        var newPath: RewrittenPath.Kind?
+        var pathRewrite: RewrittenPath.Kind?
         /// The response to send instead of proxying, if the change cannot be imported.
         var response: ImportedRoute?
         var apply: (inout Settings) -> Void = { _ in }
@@ -57,13 +57,13 @@ struct HAProxyRules {
             )
             .simplified
             if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
-                if !when.hasUnknown { allowed[kind, default: []].append(when) }
-            } else if let limit = limit(line, when) {
+                if !when.hasUnknownCondition { allowed[kind, default: []].append(when) }
+            } else if let limit = rateLimitChanges(line, when) {
                 changes += limit
             } else if let passwords = passwords(line, when) {
                 changes += passwords
             } else if let route = localResponse(line) {
-                steps.append(.route(when, commented(route, line, when)))
+                steps.append(.route(when, annotatedRoute(route, line, when)))
             } else if let rules = responseRules(line, when) {
                 changes += rules
             } else if let change = change(line, when: when) {
@@ -71,16 +71,16 @@ struct HAProxyRules {
                     var change = change
                     change.when =
                         ConditionExpression.all([
-                            change.when, rewritten?.undoingRewrite(in: change.paths) ?? change.paths,
+                            change.when, rewritten?.undoingRewrite(in: change.pathCondition) ?? change.pathCondition,
                         ])
                         .simplified
                     // Each tracked rewrite doubles later conditions, and these rewrites would be dropped anyway.
-                    if hasTooManyRewrites, change.newPath != nil, change.when != .constant(true) {
+                    if hasTooManyRewrites, change.pathRewrite != nil, change.when != .constant(true) {
                         return overLimitResponse(change)
                     }
                     return trackRewrite(change, of: line, lines[(index + 1)...], later, &rewritten)
                 }
-            } else if case .refused? = HAProxyKeywordTable.rule(for: line.name)?.resolved(for: line.arguments) {
+            } else if case .denied? = HAProxyKeywordTable.rule(for: line.name)?.resolved(for: line.arguments) {
                 // The rule could have denied any client.
                 steps.append(.route(when, .status(403)))
             }
@@ -88,7 +88,7 @@ struct HAProxyRules {
         changes = droppingExcessChanges(changes)
         let following = rewritten.map { later.map($0.undoingRewrite) } ?? later
         return (steps + following).enumerated().map { index, step in
-            Self.changed(step, index < steps.count ? changes.filter(\.appliesToLocalResponses) : changes)
+            Self.applyingChanges(step, index < steps.count ? changes.filter(\.appliesToLocalResponses) : changes)
         }
     }
 
@@ -98,14 +98,14 @@ struct HAProxyRules {
         guard count > Self.maxConditionalChanges, let first = section.lines.first else { return changes }
         let text = "\(section.kind) \(section.name)"
         remarks.add(
-            .missing,
+            .notImported,
             text,
             at: first.position,
             "too many conditional changes: add them to the routes that need them"
         )
         return changes.compactMap { change in
             if change.when == .constant(true) || change.restrictsAccess || change.response != nil { return change }
-            guard change.newPath == nil else { return overLimitResponse(change) }
+            guard change.pathRewrite == nil else { return overLimitResponse(change) }
             return change.fallback.map { Change(when: .constant(true), apply: $0) }
         }
     }
@@ -114,7 +114,7 @@ struct HAProxyRules {
     private func rewritesConditionally(_ line: HAProxyLine) -> Bool {
         guard line.name.contains(#/^req|-(path|uri)/#) else { return false }
         return (change(line, when: conditions.condition(of: line)) ?? []).contains {
-            $0.newPath != nil && ($0.when != .constant(true) || $0.paths != .constant(true))
+            $0.pathRewrite != nil && ($0.when != .constant(true) || $0.pathCondition != .constant(true))
         }
     }
 
@@ -122,8 +122,8 @@ struct HAProxyRules {
     private func overLimitResponse(_ change: Change) -> Change {
         let advice = "too many conditional path rewrites: add a route with rewrite for each"
         let position = section.lines.first?.position ?? section.position
-        let comment = remarks.add(.unserved, "\(section.kind) \(section.name)", at: position, advice)
-        return Change(when: change.when, response: .unserved(comment))
+        let comment = remarks.add(.returns501, "\(section.kind) \(section.name)", at: position, advice)
+        return Change(when: change.when, response: .notImplemented(comment))
     }
 
     /// Records a path rewrite for later rules and steps.
@@ -136,19 +136,20 @@ struct HAProxyRules {
         _ steps: [RoutingStep],
         _ rewritten: inout RewrittenPath?
     ) -> Change {
-        guard let kind = change.newPath else { return change }
-        let path = RewrittenPath(when: change.when, kind: kind, earlier: rewritten.map { [$0] } ?? [])
+        guard let kind = change.pathRewrite else { return change }
+        let path = RewrittenPath(when: change.when, kind: kind, earlierRewrites: rewritten.map { [$0] } ?? [])
         // Response rules do not test the path, and `use_backend` is among the steps.
         let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
         guard later.allSatisfy(path.canTranslate), steps.allSatisfy(path.canTranslate) else {
             let advice = "later conditions test the rewritten path: add routes that match the original path"
             return Change(
                 when: change.when,
-                response: .unserved(remarks.add(.unserved, line.text, at: line.position, advice))
+                response: .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice))
             )
         }
-        let others = (rewritten.map { [$0.kind] } ?? []) + steps.flatMap(\.newPaths)
-        if !others.isEmpty, (others + [kind]).contains(.other) || rewritten?.canTranslate(change.paths) == false {
+        let others = (rewritten.map { [$0.kind] } ?? []) + steps.flatMap(\.pathRewrites)
+        if !others.isEmpty, (others + [kind]).contains(.other) || rewritten?.canTranslate(change.pathCondition) == false
+        {
             let advice = "only prefix and fixed-path rewrites can be chained; otherwise just one rewrite is applied"
             remarks.add(.changed, line.text, at: line.position, advice)
         }
@@ -156,20 +157,22 @@ struct HAProxyRules {
         return change
     }
 
-    private func commented(_ route: ImportedRoute, _ line: HAProxyLine, _ when: ConditionExpression) -> ImportedRoute {
+    private func annotatedRoute(_ route: ImportedRoute, _ line: HAProxyLine, _ when: ConditionExpression)
+        -> ImportedRoute
+    {
         var route = route
         route.origin = line.origin
-        guard when.hasUnknown else { return route }
+        guard when.hasUnknownCondition else { return route }
         let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
-        let comment = remarks.add(route.deniesRequests ? .refused : .unserved, line.text, at: line.position, advice)
-        guard route.deniesRequests else { return .unserved(comment) }
+        let comment = remarks.add(route.deniesRequests ? .denied : .returns501, line.text, at: line.position, advice)
+        guard route.deniesRequests else { return .notImplemented(comment) }
         route.comments.append(comment)
         return route
     }
 
-    private static func changed(_ step: RoutingStep, _ changes: [Change]) -> RoutingStep {
+    private static func applyingChanges(_ step: RoutingStep, _ changes: [Change]) -> RoutingStep {
         switch step {
-        case .group(let when, let inner): return .group(when, inner.map { changed($0, changes) })
+        case .group(let when, let inner): return .group(when, inner.map { applyingChanges($0, changes) })
         case .route(let when, let route):
             var variants: [(when: ConditionExpression, route: ImportedRoute, paths: [RewrittenPath.Kind])] = [
                 (when, route, [])
@@ -177,15 +180,15 @@ struct HAProxyRules {
             for change in changes {
                 variants = variants.flatMap { when, route, paths in
                     guard route.isProxied || change.appliesToLocalResponses else { return [(when, route, paths)] }
-                    var changed = change.response.map { route.replaced($0) } ?? route
-                    if change.newPath != nil {
+                    var changed = change.response.map { route.replacingAction($0) } ?? route
+                    if change.pathRewrite != nil {
                         (changed.settings["rewrite.path"], changed.settings["rewrite.path_prefix"]) = (nil, nil)
                     }
                     change.apply(&changed.settings)
                     if let captures = change.captures { changed.captures = captures }
                     // The target of a redirect is no secret, so no password is needed to see it.
                     if changed.target["redirect"] != nil { changed.settings["basic_auth"] = nil }
-                    let more = paths + [change.newPath].compactMap { $0 }
+                    let more = paths + [change.pathRewrite].compactMap { $0 }
                     if change.when == .constant(true) { return [(when, changed, more)] }
                     return [(.all([when, change.when]), changed, more), (when, route, paths)]
                 }
@@ -193,7 +196,7 @@ struct HAProxyRules {
             for index in variants.indices where variants[index].route.isProxied {
                 variants[index].route.settings.applyRequestOverrides(of: route.settings)
                 // The route's existing rewrite comes from a backend section, whose rules run last.
-                variants[index].route.combineRewrites(variants[index].paths + [route.newPath].compactMap { $0 })
+                variants[index].route.combineRewrites(variants[index].paths + [route.pathRewrite].compactMap { $0 })
             }
             if variants.count == 1 { return .route(variants[0].when, variants[0].route) }
             return .group(.constant(true), variants.map { .route($0.when, $0.route) })
@@ -203,14 +206,14 @@ struct HAProxyRules {
     // MARK: Rates
 
     /// The rate limit of a rule that denies clients with too many requests; nil for other rules.
-    private func limit(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
+    private func rateLimitChanges(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         let names = ["deny", "tarpit", "reject", "silent-drop"].map { "http-request \($0)" }
         guard names.contains(line.name) || line.name.hasPrefix("tcp-request") else { return nil }
         let parts = if case .all(let parts) = when { parts } else { [when] }
         let unknown = parts.compactMap { if case .unknown(let text) = $0 { text } else { nil } }
         let others = parts.filter { if case .unknown = $0 { false } else { true } }
         guard !unknown.isEmpty, unknown.allSatisfy({ $0.contains(#/^(sc\d?_|src_|table_)/#) }),
-            !ConditionExpression.all(others).hasUnknown
+            !ConditionExpression.all(others).hasUnknownCondition
         else {
             return nil
         }
@@ -219,20 +222,22 @@ struct HAProxyRules {
             remarks.add(.changed, line.text, at: line.position, "requests over the limit get 429, not \(status)")
         }
         if unknown.count == 1, let limit = connectionLimit(unknown[0], of: line, with: others) { return [limit] }
-        guard unknown.count == 1, let rate = rate(unknown[0]) else {
-            remarks.add(.missing, line.text, at: line.position, "set rate_limit or client_limit")
+        guard unknown.count == 1, let rate = rateLimitSetting(unknown[0]) else {
+            remarks.add(.notImported, line.text, at: line.position, "set rate_limit or client_limit")
             return []
         }
         return [
             Change(when: ConditionExpression.all(others).simplified, restrictsAccess: true) { settings in
                 // A route has one limit, so keep the stricter one.
-                if let other = settings["rate_limit"], other.rate < rate.rate { return }
+                if let other = settings["rate_limit"], other.requestsPerMillisecond < rate.requestsPerMillisecond {
+                    return
+                }
                 settings["rate_limit"] = rate
             }
         ]
     }
 
-    private func rate(_ text: String) -> Setting? {
+    private func rateLimitSetting(_ text: String) -> Setting? {
         guard
             let match = text.wholeMatch(
                 of: #/(?:sc\d?_|src_)http_req_rate(?:\(([^)]*)\))?\s+(?:-m int )?(gt|ge) (\d+)/#
@@ -240,16 +245,18 @@ struct HAProxyRules {
             let count = Int(match.output.3)
         else { return nil }
         let table = match.output.1?.split(separator: ",").last.map(String.init) ?? ""
-        let period = periods[table] ?? periods[section.name] ?? periods.values.sorted().first ?? "10s"
+        let period =
+            ratePeriodsByTable[table] ?? ratePeriodsByTable[section.name] ?? ratePeriodsByTable.values.sorted().first
+            ?? "10s"
         let requests = match.output.2 == "gt" ? count : count - 1
         return [
-            "requests": .text("\(max(requests, 1))"), "per": ValueConversion.milliseconds.value([period]) ?? "10s",
-            "key": key(ofTable: match.output.0, table: match.output.1),
+            "requests": .text("\(max(requests, 1))"), "per": ValueConversion.milliseconds.convert([period]) ?? "10s",
+            "key": rateLimitKey(ofTable: match.output.0, table: match.output.1),
         ]
     }
 
     /// The rate limit key: the sample tracked by the sticky counter that the fetch's name or argument identifies.
-    private func key(ofTable rate: Substring, table: Substring?) -> Setting {
+    private func rateLimitKey(ofTable rate: Substring, table: Substring?) -> Setting {
         let number = rate.firstMatch(of: #/^sc(\d)_/#)?.output.1 ?? table?.prefix { $0.isNumber } ?? ""
         guard !rate.hasPrefix("src_"),
             let line = section.lines.first(where: { $0.words.contains("track-sc\(number)") }),
@@ -263,7 +270,7 @@ struct HAProxyRules {
         case .cookie(let name): return ["cookie": .text(name)]
         default: break
         }
-        if let name = HAProxyTemplate.name(of: fetch, maps) { return .text("${\(name)}") }
+        if let name = HAProxyTemplate.variableName(of: fetch, maps) { return .text("${\(name)}") }
         remarks.add(.changed, line.text, at: line.position, "unsupported key: Apus uses the client IP")
         return "client_ip"
     }
@@ -289,15 +296,15 @@ struct HAProxyRules {
             let action = line.arguments.first?.prefix { $0 != "(" }.description ?? ""
             if ["reject", "silent-drop"].contains(action) { return .status(403) }
             if !Self.harmlessActions.contains(where: action.hasPrefix) {
-                remarks.add(.missing, line.text, at: line.position, "has no equivalent for TCP connections")
+                remarks.add(.notImported, line.text, at: line.position, "has no equivalent for TCP connections")
             }
             return nil
         case "http-request auth":
             let advice = "set basic_auth for the route, with its users"
-            return .status(403, comments: [remarks.add(.refused, line.text, at: line.position, advice)])
+            return .status(403, comments: [remarks.add(.denied, line.text, at: line.position, advice)])
         case "http-request use-service":
-            return .unserved(
-                remarks.add(.unserved, line.text, at: line.position, "use GET /metrics on the admin API")
+            return .notImplemented(
+                remarks.add(.returns501, line.text, at: line.position, "use GET /metrics on the admin API")
             )
         case "http-request return": return localResponse(line, value, status: value("status") ?? "200")
         case "http-request redirect", "redirect": return redirect(line, value)
@@ -317,7 +324,9 @@ struct HAProxyRules {
         var route = ImportedRoute.status(Int(status) ?? 403)
         if let text = value("string") ?? value("lf-string") {
             guard let body = value("string") ?? HAProxyTemplate.template(text, maps) else {
-                return .unserved(remarks.add(.unserved, line.text, at: line.position, "unsupported sample fetch"))
+                return .notImplemented(
+                    remarks.add(.returns501, line.text, at: line.position, "unsupported sample fetch")
+                )
             }
             route.target["respond.body"] = .text(body)
         }
@@ -325,7 +334,9 @@ struct HAProxyRules {
         var rest = line.words.prefix { $0 != "if" && $0 != "unless" }
         while let index = rest.firstIndex(of: "hdr"), index + 2 < rest.endIndex {
             guard let text = HAProxyTemplate.template(rest[index + 2], maps) else {
-                return .unserved(remarks.add(.unserved, line.text, at: line.position, "unsupported sample fetch"))
+                return .notImplemented(
+                    remarks.add(.returns501, line.text, at: line.position, "unsupported sample fetch")
+                )
             }
             route.target[["respond", "headers", rest[index + 1]]] = .text(text)
             rest = rest[(index + 3)...]
@@ -333,7 +344,7 @@ struct HAProxyRules {
         if let file = value("file") { route.target["respond.body"] = "${file:\(file)}" }
         if let file = value("lf-file") ?? value("errorfile") ?? value("default-errorfiles") {
             let advice = "set respond.body to the contents of \(file)"
-            return .unserved(remarks.add(.unserved, line.text, at: line.position, advice))
+            return .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice))
         }
         return route
     }
@@ -341,7 +352,7 @@ struct HAProxyRules {
 
 extension ImportedRoute {
     /// Replaces this route's action with a local response.
-    fileprivate func replaced(_ response: Self) -> Self {
+    fileprivate func replacingAction(_ response: Self) -> Self {
         var route = response
         (route.match, route.origin, route.comments) = (match, origin, comments + response.comments)
         return route
@@ -350,19 +361,19 @@ extension ImportedRoute {
 
 extension RoutingStep {
     /// The path rewrites of the step's routes.
-    fileprivate var newPaths: [RewrittenPath.Kind] {
+    fileprivate var pathRewrites: [RewrittenPath.Kind] {
         switch self {
-        case .route(_, let route): [route.newPath].compactMap { $0 }
-        case .group(_, let inner): inner.flatMap(\.newPaths)
+        case .route(_, let route): [route.pathRewrite].compactMap { $0 }
+        case .group(_, let inner): inner.flatMap(\.pathRewrites)
         }
     }
 }
 
 extension Setting {
     /// The request rate that a limit allows, for comparing limits.
-    fileprivate var rate: Double {
+    fileprivate var requestsPerMillisecond: Double {
         let count = settings["requests"]?.text.flatMap(Double.init) ?? 0
-        let period = settings["per"]?.text.flatMap { UnitConverter.duration($0, unit: 1_000) } ?? 1_000
+        let period = settings["per"]?.text.flatMap { UnitConverter.parseDuration($0, unit: 1_000) } ?? 1_000
         return count / Double(max(period, 1))
     }
 }

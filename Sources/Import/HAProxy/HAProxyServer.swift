@@ -10,9 +10,9 @@ struct HAProxyServer {
     /// Options without a value.
     private(set) var flags: Set<String> = []
     /// Options that are not imported, or that behave differently.
-    private(set) var unknown: [(option: String, rule: DirectiveRule?)] = []
+    private(set) var unsupportedOptions: [(option: String, rule: DirectiveRule?)] = []
     /// The tier of a backup, from 1; lower tiers serve first.
-    var tier = 1
+    var backupTier = 1
 
     init(_ line: HAProxyLine, common: [HAProxyLine]) {
         self.line = line
@@ -50,11 +50,11 @@ struct HAProxyServer {
     private mutating func parseOptions(_ words: ArraySlice<String>) {
         var words = words
         while let word = words.popFirst() {
-            guard let option = HAProxyKeywordTable.server[word] else {
+            guard let option = HAProxyKeywordTable.serverOptions[word] else {
                 if word.hasPrefix("no-") {
                     flags.remove(String(word.dropFirst(3)))
                 } else {
-                    unknown.append((word, nil))
+                    unsupportedOptions.append((word, nil))
                 }
                 continue
             }
@@ -67,14 +67,14 @@ struct HAProxyServer {
             }
             switch option.rule.resolved(for: options[word].map { [$0] } ?? []) {
             case .handled, .unneeded: break
-            case let rule: unknown.append((text, rule))
+            case let rule: unsupportedOptions.append((text, rule))
             }
         }
     }
 
     var isBackup: Bool { flags.contains("backup") }
     /// Whether health checks are enabled.
-    var isChecked: Bool { flags.contains("check") }
+    var hasHealthCheck: Bool { flags.contains("check") }
 
     /// The options that affect the server's health check.
     var checkOptions: [String?] {
@@ -86,7 +86,7 @@ struct HAProxyServer {
         var settings = Settings()
         // Omit a name that only repeats the address.
         let host = address.split(separator: ":").first.map(String.init) ?? address
-        if isNamed, name != host, !address.hasPrefix("unix:") { settings["name"] = .text(NameSanitizer.name(name)) }
+        if isNamed, name != host, !address.hasPrefix("unix:") { settings["name"] = .text(NameSanitizer.sanitize(name)) }
         settings["address"] = .text(address)
         if let weight = options["weight"].flatMap(Int.init), weight != 1 {
             settings["weight"] = .text("\(min(weight, 256))")
@@ -94,7 +94,7 @@ struct HAProxyServer {
         if let limit = options["maxconn"].flatMap(Int.init), limit > 0 {
             settings["max_connections"] = .text("\(limit)")
         }
-        if isBackup { settings["backup"] = tier == 1 ? "true" : .text("\(tier)") }
+        if isBackup { settings["backup"] = backupTier == 1 ? "true" : .text("\(backupTier)") }
         if flags.contains("disabled") { settings["weight"] = "0" }
         return settings.entries.count == 1 ? .text(address) : .mapping(settings)
     }

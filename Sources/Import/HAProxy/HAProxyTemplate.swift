@@ -14,8 +14,8 @@ enum HAProxyTemplate {
     static let samplesWithQuery: Set = ["url", "pathq", "capture.req.uri", "HU"]
 
     /// A template that expands to `?` and the query, or to nothing if there is no query.
-    static func query(_ maps: HAProxyMaps) -> String {
-        "${map:\(maps.generatedMaps.name(of: "${query}", matching: "^(.+)$", "?${1}", as: "query"))}"
+    static func querySuffixTemplate(_ maps: HAProxyMaps) -> String {
+        "${map:\(maps.generatedMaps.registerMap(of: "${query}", matching: "^(.+)$", "?${1}", as: "query"))}"
     }
 
     /// Replaces samples with Apus variables.
@@ -52,15 +52,17 @@ enum HAProxyTemplate {
             case "int" where Int(fetch.argument) != nil: return fetch.argument
             // Clients with an invalid certificate have already been rejected.
             case "ssl_c_verify": return "0"
-            case "HQ": return query(maps)
+            case "HQ": return querySuffixTemplate(maps)
             default: break
             }
         }
-        return name(of: fetch, maps).map { "${\($0)}" + (samplesWithQuery.contains(fetch.name) ? query(maps) : "") }
+        return variableName(of: fetch, maps).map {
+            "${\($0)}" + (samplesWithQuery.contains(fetch.name) ? querySuffixTemplate(maps) : "")
+        }
     }
 
     /// The Apus variable name for a sample, or nil if there is none.
-    static func name(of fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
+    static func variableName(of fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         if fetch.converters.last?.hasPrefix("map") ?? false { return maps.name(of: fetch).map { "map:\($0)" } }
         if let changed = regsubConverter(fetch, maps) ?? fieldConverter(fetch, maps) { return changed }
         // Hosts are case-insensitive, and `${host}` has no port.
@@ -80,16 +82,23 @@ enum HAProxyTemplate {
     /// Generates a map that derives the sample from another variable.
     private static func derivedMap(_ fetch: HAProxyFetch, _ generatedMaps: GeneratedMaps) -> String? {
         switch fetch.name {
-        case "ssl_fc": return generatedMaps.name(of: "${scheme}", matching: "^https$", "1", else: "0", as: "ssl-fc")
+        case "ssl_fc":
+            return generatedMaps.registerMap(of: "${scheme}", matching: "^https$", "1", else: "0", as: "ssl-fc")
         case "ssl_c_used", "ssl_fc_has_crt":
-            return generatedMaps.name(of: "${certificate_subject}", matching: ".", "1", else: "0", as: "ssl-c-used")
+            return generatedMaps.registerMap(
+                of: "${certificate_subject}",
+                matching: ".",
+                "1",
+                else: "0",
+                as: "ssl-c-used"
+            )
         case "ssl_c_s_dn":
             // One part of the name, such as CN.
             guard let part = fetch.argument.wholeMatch(of: #/([A-Za-z]+)(?:,1)?/#)?.output.1.uppercased() else {
                 return nil
             }
             let expression = #"(?:^|,)\#(part)=((?:[^,\\]|\\.)+)"#
-            return generatedMaps.name(
+            return generatedMaps.registerMap(
                 of: "${certificate_subject}",
                 matching: expression,
                 "${1}",
@@ -109,7 +118,7 @@ enum HAProxyTemplate {
         else { return nil }
         var source = fetch
         source.converters.removeLast()
-        guard let name = name(of: source, maps) else { return nil }
+        guard let name = variableName(of: source, maps) else { return nil }
         let separator = Pattern.escaped(String(match.output.3))
         let other = #"[^\#("^-]\\".contains(match.output.3) ? "\\" : "")\#(match.output.3)]"#
         // `word` treats consecutive separators as one.
@@ -118,17 +127,18 @@ enum HAProxyTemplate {
             ? ("^\(separator)*", other + "+", separator + "+") : ("^", other + "*", separator)
         let expression = number < 0 ? "(\(part))$" : "\(start)(?:\(part)\(end)){\(number - 1)}(\(part))"
         let wanted = "\(fetch.name)-\(abs(number))"
-        return "map:" + maps.generatedMaps.name(of: "${\(name)}", matching: expression, "${1}", as: wanted)
+        return "map:" + maps.generatedMaps.registerMap(of: "${\(name)}", matching: expression, "${1}", as: wanted)
     }
 
     /// Translates a `regsub` converter.
     private static func regsubConverter(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         guard let last = fetch.converters.last, last.hasPrefix("regsub("), last.hasSuffix(")") else { return nil }
-        let words = HAProxyFetch.split(String(last.dropFirst(7).dropLast()))
+        let words = HAProxyFetch.splitAtCommas(String(last.dropFirst(7).dropLast()))
         var source = fetch
         source.converters.removeLast()
         // The `g` flag would need repeated substitution, which is unsupported.
-        guard words.count >= 2, words.dropFirst(2).first?.contains("g") != true, let name = name(of: source, maps)
+        guard words.count >= 2, words.dropFirst(2).first?.contains("g") != true,
+            let name = variableName(of: source, maps)
         else {
             return nil
         }
@@ -141,6 +151,12 @@ enum HAProxyTemplate {
         let value = (shift == 1 ? "${1}" : "") + target + (behind.isEmpty ? "" : "${\(groups + shift + 1)}")
         let whole = flags + before + (shift == 1 ? "(?:\(expression))" : expression) + behind
         return "map:"
-            + maps.generatedMaps.name(of: "${\(name)}", matching: whole, value, else: "${\(name)}", as: "changed")
+            + maps.generatedMaps.registerMap(
+                of: "${\(name)}",
+                matching: whole,
+                value,
+                else: "${\(name)}",
+                as: "changed"
+            )
     }
 }

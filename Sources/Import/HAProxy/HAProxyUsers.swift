@@ -53,11 +53,11 @@ extension HAProxyRules {
             known.append(text)
             return false
         }
-        guard known.count == 1, !ConditionExpression.all(others).hasUnknown,
+        guard known.count == 1, !ConditionExpression.all(others).hasUnknownCondition,
             let match = known[0].wholeMatch(of: #/http_auth(?:_group)?\(([^)]+)\)(.*)/#)
         else { return nil }
         let groups = match.output.2.split(separator: " ").filter { !$0.hasPrefix("-") }.map(String.init)
-        guard let users = users[String(match.output.1)]?.passwords(of: groups) else { return nil }
+        guard let users = userlists[String(match.output.1)]?.passwords(of: groups) else { return nil }
         var settings = Settings()
         settings["users"] = users
         if !section.name.isEmpty { settings["realm"] = .text(section.name) }

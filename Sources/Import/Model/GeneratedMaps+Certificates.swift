@@ -7,7 +7,7 @@ extension GeneratedMaps {
     ///
     /// Clients with an invalid certificate have already been rejected.
     var clientVerifyMap: String {
-        name(of: "${certificate_subject}", matching: ".", "SUCCESS", else: "NONE", as: "client-verify")
+        registerMap(of: "${certificate_subject}", matching: ".", "SUCCESS", else: "NONE", as: "client-verify")
     }
 
     /// The step that denies clients without a certificate.

@@ -2,20 +2,20 @@ import ApusConfiguration
 
 /// Maps generated for imported templates and conditions.
 final class GeneratedMaps {
-    private(set) var all: [String: Settings] = [:]
+    private(set) var mapsByName: [String: Settings] = [:]
 
     /// The name of the map with these settings, creating the map if needed.
-    func name(of settings: Settings, _ preferredName: String) -> String {
-        if let known = all.first(where: { $0.value == settings }) { return known.key }
-        let name = NameSanitizer.unique(preferredName, taken: all.keys)
-        all[name] = settings
+    func registerMap(of settings: Settings, _ preferredName: String) -> String {
+        if let known = mapsByName.first(where: { $0.value == settings }) { return known.key }
+        let name = NameSanitizer.uniqueName(preferredName, taken: mapsByName.keys)
+        mapsByName[name] = settings
         return name
     }
 
     /// The name of a map that yields `value` if `key` matches the regex, and otherwise the default or nothing.
     ///
     /// `key` and `value` are templates. In `value`, `${1}` is the first capture group.
-    func name(
+    func registerMap(
         of key: String,
         matching regex: String,
         _ value: String,
@@ -27,7 +27,7 @@ final class GeneratedMaps {
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
         settings[["regex", regex]] = .text(value)
         settings["default"] = otherwise.map { .text($0) }
-        return name(of: settings, preferredName)
+        return registerMap(of: settings, preferredName)
     }
 }
 

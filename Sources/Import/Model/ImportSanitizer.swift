@@ -38,7 +38,7 @@ struct ImportSanitizer {
     }
 
     private func comment(_ error: ConfigurationError) -> String {
-        remarks.add(.missing, error.path, at: FilePosition(file: file, line: 1), error.message)
+        remarks.add(.notImported, error.path, at: FilePosition(file: file, line: 1), error.message)
     }
 
     private func removeInvalid(_ error: ConfigurationError, from site: inout ImportedConfig) {
@@ -80,7 +80,7 @@ struct ImportSanitizer {
             let tls = listener.settings["tls"]
             removeInvalid(rest, from: &listener.settings)
             if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
-                remarks.add(.refused, error.path, at: FilePosition(file: file, line: 1), listener.disabledMessage)
+                remarks.add(.denied, error.path, at: FilePosition(file: file, line: 1), listener.disabledMessage)
                 listener.disable(without: tls)
             }
             // A listener that loses its authentication denies all requests.
@@ -93,7 +93,7 @@ struct ImportSanitizer {
         if key.hasPrefix("match") { return removeInvalid(error, key, ofRoute: index, &listener.routes) }
         var route = listener.routes[index]
         let comment =
-            route.origin.map { remarks.add(.missing, $0.directive, at: $0.position, "\(key): \(error.message)") }
+            route.origin.map { remarks.add(.notImported, $0.directive, at: $0.position, "\(key): \(error.message)") }
             ?? self.comment(error)
         if key.isEmpty {
             // A deny route keeps denying without its condition. Any other route is dropped, because only the operator
@@ -132,15 +132,15 @@ struct ImportSanitizer {
         if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
             // No client requests an invalid hostname, so keep the route for the other hosts.
             route.match.hosts.remove(at: host)
-            route.comments.append(report(.missing))
+            route.comments.append(report(.notImported))
         } else if key.hasPrefix("match.host"), !route.deniesRequests || route.target["respond.status"] == "404" {
-            _ = report(.missing)
+            _ = report(.notImported)
             routes.remove(at: index)
             return
         } else {
             route.match.remove(key)
             route.comments.append(
-                report(route.deniesRequests && route.target["respond.status"] != "501" ? .refused : .unserved)
+                report(route.deniesRequests && route.target["respond.status"] != "501" ? .denied : .returns501)
             )
             if !route.deniesRequests { (route.target, route.settings) = (ImportedRoute.status(501).target, Settings()) }
         }
@@ -163,15 +163,15 @@ struct ImportSanitizer {
             // No client requests an invalid hostname, so keep the route for the other hosts.
             listener.routes[index].match.serverNames.remove(at: name)
             listener.routes[index].comments.append(
-                remarks.add(.missing, origin.directive, at: origin.position, problem)
+                remarks.add(.notImported, origin.directive, at: origin.position, problem)
             )
         } else if key.hasPrefix("match.sni") {
             listener.routes.remove(at: index)
-            listener.comments.append(remarks.add(.missing, origin.directive, at: origin.position, problem))
+            listener.comments.append(remarks.add(.notImported, origin.directive, at: origin.position, problem))
         } else {
             listener.routes.removeSubrange(index...)
             let advice = "\(problem); the later routes of this listener are also omitted"
-            listener.comments.append(remarks.add(.unserved, origin.directive, at: origin.position, advice))
+            listener.comments.append(remarks.add(.returns501, origin.directive, at: origin.position, advice))
         }
     }
 

@@ -27,7 +27,7 @@ extension ImportedConfig {
             }
         }
         func report(_ path: String, _ advice: String) {
-            remarks.add(.absent, path, at: position, advice)
+            remarks.add(.fileMissing, path, at: position, advice)
         }
         for index in listeners.indices {
             guard let tls = listeners[index].settings["tls"] else { continue }
@@ -70,17 +70,17 @@ extension ImportedConfig.Pool {
     /// Omits missing TLS files.
     ///
     /// A pool whose CA is missing trusts no backend.
-    fileprivate mutating func omitFiles(where isMissing: (String) -> Bool, _ tell: (String, String) -> Void) {
+    fileprivate mutating func omitFiles(where isMissing: (String) -> Bool, _ reportMissing: (String, String) -> Void) {
         for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
             guard let path = settings[key]?.text, isMissing(path) else { continue }
             (settings[key], settings[other]) = (nil, nil)
             if key == "tls.ca" { settings["tls.verify_depth"] = nil }
             comments.append("FILE MISSING: \(key): \(path)")
             if key == "tls.ca", settings["tls.verify"]?.text != "false" {
-                tell(path, "pool \(name) trusts no backend: copy the file here and import again")
+                reportMissing(path, "pool \(name) trusts no backend: copy the file here and import again")
                 settings["tls.server_name"] = Self.unverifiableName
             } else {
-                tell(path, "omitted from pool \(name)")
+                reportMissing(path, "omitted from pool \(name)")
             }
             if settings["tls"] == nil { settings["tls.verify"] = "true" }
         }
@@ -102,7 +102,7 @@ extension ImportedConfig.Listener {
         let remedy = kind == .http ? "; or give the listener this key, and delete its first route" : ", which adds"
         comments += [
             "CERTIFICATE MISSING: \(disabledMessage). Put the files on this host and import again\(remedy):",
-            "tls: \(YAMLWriter.flow(tls))",
+            "tls: \(YAMLWriter.flowStyle(tls))",
         ]
         guard kind == .http else { return routes = [] }
         var rejection = ImportedRoute.status(503, comments: ["Keeps the site from being served without TLS."])
@@ -122,13 +122,13 @@ extension ImportedConfig.Listener {
     }
 
     /// Omits error pages whose files are missing, so that the defaults apply.
-    fileprivate mutating func omitErrorPages(where isMissing: (String) -> Bool, _ tell: (String) -> Void) {
+    fileprivate mutating func omitErrorPages(where isMissing: (String) -> Bool, _ reportMissing: (String) -> Void) {
         var missing: [String] = []
         func omit(_ settings: inout Settings) {
             for page in settings["error_pages"]?.settings.entries ?? [] {
                 guard let path = page.value.text, isMissing(path) else { continue }
                 settings[["error_pages", page.key]] = nil
-                tell(path)
+                reportMissing(path)
                 let comment = "FILE MISSING: error_pages: {\(page.key): \(path)}"
                 if !missing.contains(comment) { missing.append(comment) }
             }

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension ImportedConfig {
     /// The backend address for a snippet that defines no backends.
-    private static let placeholder = "127.0.0.1:8000"
+    private static let placeholderAddress = "127.0.0.1:8000"
     /// An address at which nothing ever listens.
     private static let unusedAddress = "unix:/run/apus/nowhere.sock"
     /// Pool keys that routes can override.
@@ -26,7 +26,7 @@ extension ImportedConfig {
     mutating func finish(_ remarks: RemarkCollector) {
         let isSnippet = listeners.isEmpty && !hasListeners
         hasListeners = !isSnippet
-        for name in listeners.flatMap({ $0.routes.flatMap(\.pools) }) { _ = pool(named: name) }
+        for name in listeners.flatMap({ $0.routes.flatMap(\.pools) }) { _ = findOrAddPool(named: name) }
         if !isSnippet { disableRoutesToMissingPools(remarks) }
         listeners.removeAll { $0.kind != .http && $0.routes.isEmpty }
         for index in listeners.indices where listeners[index].routes.isEmpty {
@@ -34,7 +34,7 @@ extension ImportedConfig {
         }
         if pools.isEmpty { pools.append(Pool(name: isSnippet ? "web" : "nowhere")) }
         for index in pools.indices where pools[index].settings["backends"] == nil {
-            pools[index].settings["backends"] = [.text(isSnippet ? Self.placeholder : Self.unusedAddress)]
+            pools[index].settings["backends"] = [.text(isSnippet ? Self.placeholderAddress : Self.unusedAddress)]
             pools[index].comments.append(
                 isSnippet
                     ? "PLACEHOLDER: the source has no backends; add their addresses here."
@@ -77,9 +77,9 @@ extension ImportedConfig {
                 guard let name = route.pools.first(where: missing.contains) else { continue }
                 let position = route.origin?.position ?? FilePosition(file: "-", line: 1)
                 let advice = "the source defines no backends for this pool: add the pool and route to it"
-                let comment = remarks.add(.unserved, "pool \(name)", at: position, advice)
+                let comment = remarks.add(.returns501, "pool \(name)", at: position, advice)
                 if listeners[listener].kind == .http {
-                    var response = ImportedRoute.unserved(comment)
+                    var response = ImportedRoute.notImplemented(comment)
                     (response.match, response.origin) = (route.match, route.origin)
                     response.comments = route.comments + response.comments
                     listeners[listener].routes[index] = response

@@ -3,16 +3,18 @@ import ApusConfiguration
 extension ImportedConfig {
     /// Adds the maps that are referenced, directly or through other maps.
     mutating func add(maps: [String: Settings]) {
-        var wanted = names(in: listeners.flatMap { $0.texts } + pools.flatMap { Setting.mapping($0.settings).texts })
-        wanted += names(in: Setting.mapping(settings).texts)
+        var wanted = referencedMapNames(
+            in: listeners.flatMap { $0.texts } + pools.flatMap { Setting.mapping($0.settings).texts }
+        )
+        wanted += referencedMapNames(in: Setting.mapping(settings).texts)
         while let name = wanted.popLast() {
             guard let map = maps[name], settings[["maps", name]] == nil else { continue }
             settings[["maps", name]] = .mapping(map)
-            wanted += names(in: Setting.mapping(map).texts)
+            wanted += referencedMapNames(in: Setting.mapping(map).texts)
         }
     }
 
-    private func names(in texts: [String]) -> [String] {
+    private func referencedMapNames(in texts: [String]) -> [String] {
         texts.filter { $0.contains("${map:") }.flatMap { text in
             text.matches(of: #/\$\{map:([^}|]+)/#).map { String($0.output.1) }
         }

@@ -15,7 +15,8 @@ extension ImportedConfig {
                     if names[port] == nil {
                         let isFirst = names.isEmpty
                         let name =
-                            isFirst ? pool.name : NameSanitizer.unique("\(pool.name)-\(port)", taken: pools.map(\.name))
+                            isFirst
+                            ? pool.name : NameSanitizer.uniqueName("\(pool.name)-\(port)", taken: pools.map(\.name))
                         names[port] = name
                         if !isFirst {
                             pools.append(Pool(name: name, settings: pool.withPort(port), comments: pool.comments))

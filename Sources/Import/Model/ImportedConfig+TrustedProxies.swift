@@ -59,7 +59,7 @@ extension ImportedRoute {
     fileprivate mutating func preventRedirectLoop(_ remarks: RemarkCollector) {
         guard target["redirect.scheme"] == "https", let origin else { return }
         let advice = "set trusted_proxies to the downstream proxy's addresses, and redirect: {scheme: https}"
-        let response = Self.unserved(remarks.add(.unserved, origin.directive, at: origin.position, advice))
+        let response = Self.notImplemented(remarks.add(.returns501, origin.directive, at: origin.position, advice))
         (target, settings) = (response.target, Settings())
         comments += response.comments
     }

@@ -17,7 +17,7 @@ struct ImportedConfig {
     /// Whether backend responses could trigger internal redirects in the source.
     var hasInternalRedirects = false
     /// The source product's defaults that were made explicit because Apus has different ones.
-    private(set) var defaults = Settings()
+    private(set) var addedDefaults = Settings()
 
     /// A listener with its routes.
     struct Listener: Equatable {
@@ -55,19 +55,19 @@ struct ImportedConfig {
     mutating func addDefaults(_ values: KeyValuePairs<String, Setting>, to settings: inout Settings) {
         for (path, value) in values where settings[path] == nil {
             settings[path] = value
-            if defaults[path] == nil { defaults[path] = value }
+            if addedDefaults[path] == nil { addedDefaults[path] = value }
         }
     }
 
     /// Adds a comment that lists the defaults that were made explicit.
     mutating func noteDefaults(of program: String) {
-        guard !defaults.isEmpty else { return }
-        let all = YAMLWriter.flow(.mapping(defaults)).dropFirst().dropLast()
+        guard !addedDefaults.isEmpty else { return }
+        let all = YAMLWriter.flowStyle(.mapping(addedDefaults)).dropFirst().dropLast()
         comments.append("Set to match \(program)'s defaults; remove if not needed: \(all)")
     }
 
     /// The index of the pool with a name, which is created if it does not exist.
-    mutating func pool(named name: String) -> Int {
+    mutating func findOrAddPool(named name: String) -> Int {
         if let index = pools.firstIndex(where: { $0.name == name }) { return index }
         pools.append(Pool(name: name))
         return pools.count - 1
@@ -77,16 +77,16 @@ struct ImportedConfig {
 /// Makes names that Apus accepts.
 enum NameSanitizer {
     /// The closest valid Apus name.
-    static func name(_ text: String) -> String {
+    static func sanitize(_ text: String) -> String {
         let plain = text.map { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) ? $0 : "-" }
         let name = String(plain.drop { !$0.isLetter && !$0.isNumber }.prefix(64))
         return name.isEmpty ? "unnamed" : name
     }
 
     /// The name, with a numeric suffix if it is already taken.
-    static func unique(_ preferred: String, taken: some Sequence<String>) -> String {
+    static func uniqueName(_ preferred: String, taken: some Sequence<String>) -> String {
         let taken = Set(taken)
-        let name = name(preferred)
+        let name = sanitize(preferred)
         guard taken.contains(name) else { return name }
         return (2...).lazy.map { "\(name.prefix(60))-\($0)" }.first { !taken.contains($0) } ?? name
     }

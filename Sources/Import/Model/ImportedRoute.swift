@@ -33,7 +33,7 @@ struct ImportedRoute: Equatable {
     }
 
     /// A 501 placeholder for a route that cannot be imported, so that its requests do not fall through.
-    static func unserved(_ comment: String) -> Self { .status(501, comments: [comment]) }
+    static func notImplemented(_ comment: String) -> Self { .status(501, comments: [comment]) }
 
     /// The pools that the route proxies to.
     var pools: [String] {

@@ -51,7 +51,7 @@ package struct PackagedHost: Sendable {
             let usual = address.hasSuffix(":443") ? "https" : "http"
             let reserved = taken.union(["http", "https", "health"])
             let name =
-                taken.contains(usual) ? NameSanitizer.unique(site.listeners[index].name, taken: reserved) : usual
+                taken.contains(usual) ? NameSanitizer.uniqueName(site.listeners[index].name, taken: reserved) : usual
             taken.insert(name)
             site.listeners[index].settings["socket"] = .text(name)
             let isHeld = self.sockets[name].map { address.hasSuffix(":443") || $0.contains { $0.text == address } }

@@ -3,7 +3,7 @@ import ApusConfiguration
 /// The parts of the original path that a route's templates reference, independent of its final match.
 struct PathCaptures: Equatable {
     /// The regex that defines `${1}` and so on, if any.
-    var groups: String?
+    var captureRegex: String?
     /// The prefix that `path_prefix` of `rewrite` or `redirect` replaces, if any.
     var prefix: String?
 }
@@ -11,7 +11,7 @@ struct PathCaptures: Equatable {
 extension ImportedRoute {
     /// Keeps capture references and prefix rewrites correct when the match is narrower than in the source.
     mutating func preserveCaptures() {
-        let groups = referencesGroups ? captures.groups : nil
+        let groups = referencesGroups ? captures.captureRegex : nil
         if let prefix = captures.prefix {
             // The capture regex is prepended below, so the group for the rest of the path is numbered after its groups.
             let number = groups.map { RegexCaptureGroups.count(in: $0) + 1 } ?? 1
@@ -32,7 +32,7 @@ extension ImportedRoute {
         guard old != new else { return }
         guard old.hasSuffix("/") == new.hasSuffix("/") else {
             settings["rewrite.path"] = .text(new + "${1}")
-            return captures.groups = Pattern.escaped(old) + "(.*)"
+            return captures.captureRegex = Pattern.escaped(old) + "(.*)"
         }
         settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutTrailingSlash(new))
         captures.prefix = old

@@ -60,18 +60,20 @@ struct RouteAssembler {
             // For a single condition the order of the routes is changed below, which is easier to read than a negated expression.
             let isSingleCondition = if case .condition = when { true } else { false }
             if !isInverted,
-                let written = expanded(route, when: both)
-                    ?? (isSingleCondition ? nil : expanded(route, when: both, allowsNegation: true))
+                let written = expandedRoutes(route, when: both)
+                    ?? (isSingleCondition ? nil : expandedRoutes(route, when: both, allowsNegation: true))
             {
                 routes += written
             } else if route.deniesRequests || isExhaustive(steps[(index + 1)...]) {
                 // If only the negation can be expressed, add it to all later routes and put this route last.
                 if kind == .http || !route.deniesRequests {
-                    last = (expanded(route, when: requirement) ?? [route]) + last
+                    last = (expandedRoutes(route, when: requirement) ?? [route]) + last
                 }
                 requirement = .all([requirement, .not(when)])
             } else {
-                routes += expanded(route, when: both, allowsNegation: true) ?? unserved(route, when: both, requirement)
+                routes +=
+                    expandedRoutes(route, when: both, allowsNegation: true)
+                    ?? notImplementedRoutes(route, when: both, requirement)
             }
             if when == .constant(true) { break }
         }
@@ -104,13 +106,13 @@ struct RouteAssembler {
     }
 
     /// One copy of the route per match that the condition needs, or nil if it cannot be expressed.
-    private func expanded(_ route: ImportedRoute, when: ConditionExpression, allowsNegation: Bool = false)
+    private func expandedRoutes(_ route: ImportedRoute, when: ConditionExpression, allowsNegation: Bool = false)
         -> [ImportedRoute]?
     {
         // An authenticated route must cover the whole prefix, or a later route would serve part of it unauthenticated.
         let hasAuth = ImportSanitizer.authKeys.contains { route.settings[$0].map { $0 != "off" } ?? false }
         let matcher = MatchBuilder(
-            rejects: route.deniesRequests || hasAuth && !when.resolved(listenerInfo).hasUnknown,
+            rejectsRequests: route.deniesRequests || hasAuth && !when.resolved(listenerInfo).hasUnknownCondition,
             negatesWithRegex: allowsNegation
         )
         guard let matches = matcher.matches(when.resolved(listenerInfo)) else { return nil }
@@ -124,14 +126,20 @@ struct RouteAssembler {
     }
 
     /// Replaces a route whose condition cannot be expressed with a 501 for every request it might match.
-    private func unserved(_ route: ImportedRoute, when: ConditionExpression, _ requirement: ConditionExpression)
+    private func notImplementedRoutes(
+        _ route: ImportedRoute,
+        when: ConditionExpression,
+        _ requirement: ConditionExpression
+    )
         -> [ImportedRoute]
     {
         guard let origin = route.origin else { return [] }
         let advice = "its conditions cannot be written as a match; add a route by hand"
-        let response = ImportedRoute.unserved(remarks.add(.unserved, origin.directive, at: origin.position, advice))
+        let response = ImportedRoute.notImplemented(
+            remarks.add(.returns501, origin.directive, at: origin.position, advice)
+        )
         guard kind == .http else { return [response] }
-        return expanded(response, when: when, allowsNegation: true)
-            ?? expanded(response, when: requirement, allowsNegation: true) ?? [response]
+        return expandedRoutes(response, when: when, allowsNegation: true)
+            ?? expandedRoutes(response, when: requirement, allowsNegation: true) ?? [response]
     }
 }

@@ -26,7 +26,7 @@ enum NginxCondition {
     }
 
     /// The capture groups that the condition defines, or nil if it has none.
-    static func groups(of directive: NginxDirective, in scope: NginxScope) -> (
+    static func captureGroups(of directive: NginxDirective, in scope: NginxScope) -> (
         groups: NginxScope.CaptureGroups, key: String
     )? {
         guard let words = words(of: directive), words.count == 3, ["~", "~*"].contains(words[1]),
@@ -60,7 +60,7 @@ enum NginxCondition {
         _ predicate: (String) -> ConditionExpression
     ) -> ConditionExpression {
         let values = scope.possibleValues(source)
-        return values.count == 1 ? predicate(values[0].text) : NginxVariable.folded(values, predicate)
+        return values.count == 1 ? predicate(values[0].text) : NginxVariable.firstMatchCondition(values, predicate)
     }
 
     /// A condition that a string, which may contain variables, equals one of the values.
@@ -70,7 +70,8 @@ enum NginxCondition {
                 // In nginx a missing value is equal to an empty one.
                 guard text.hasPrefix("$"), wanted.isEmpty, let subject = NginxVariable.subject(String(text.dropFirst()))
                 else {
-                    let isNever = text.hasPrefix("$") && wanted == "0" && scope.map(of: String(text.dropFirst())) == nil
+                    let isNever =
+                        text.hasPrefix("$") && wanted == "0" && scope.mapName(of: String(text.dropFirst())) == nil
                     return isNever ? .constant(false) : NginxVariable.condition(text, wanted, in: scope)
                 }
                 return .not(.condition(subject, [.anything]))

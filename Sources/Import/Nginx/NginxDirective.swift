@@ -29,18 +29,18 @@ struct NginxParser {
         case semicolon, open, close
     }
 
-    private let text: [Unicode.Scalar]
+    private let scalars: [Unicode.Scalar]
     private let file: String
     private var index = 0
     private var line = 1
 
     static func directives(of text: String, file: String) throws(Importer.Failure) -> [NginxDirective] {
-        var parser = Self(text: Array(text.unicodeScalars), file: file)
-        return try parser.block(isTopLevel: true)
+        var parser = Self(scalars: Array(text.unicodeScalars), file: file)
+        return try parser.parseBlock(isTopLevel: true)
     }
 
-    private init(text: [Unicode.Scalar], file: String) {
-        self.text = text
+    private init(scalars: [Unicode.Scalar], file: String) {
+        self.scalars = scalars
         self.file = file
     }
 
@@ -48,12 +48,12 @@ struct NginxParser {
         Importer.Failure(lines: ["\(file):\(line): error: \(message)"])
     }
 
-    private mutating func block(isTopLevel: Bool) throws(Importer.Failure) -> [NginxDirective] {
+    private mutating func parseBlock(isTopLevel: Bool) throws(Importer.Failure) -> [NginxDirective] {
         var directives: [NginxDirective] = []
         var words: [String] = []
         let start = line
         var begin = line
-        while let token = token() {
+        while let token = nextToken() {
             switch token {
             case .word(let word):
                 if words.isEmpty { begin = line }
@@ -73,7 +73,7 @@ struct NginxParser {
                 if words[0].hasSuffix("_by_lua_block") {
                     skipLuaBlock()
                 } else {
-                    directive.block = try block(isTopLevel: false)
+                    directive.block = try parseBlock(isTopLevel: false)
                 }
             }
             directives.append(directive)
@@ -88,16 +88,16 @@ struct NginxParser {
     private mutating func skipLuaBlock() {
         var depth = 1
         var quote: Unicode.Scalar?
-        while index < text.count, depth > 0 {
-            let scalar = text[index]
+        while index < scalars.count, depth > 0 {
+            let scalar = scalars[index]
             if scalar == "\n" { line += 1 }
             if let open = quote {
                 if scalar == "\\" { index += 1 }
                 if scalar == open || scalar == "\n" { quote = nil }
             } else if scalar == "\"" || scalar == "'" {
                 quote = scalar
-            } else if scalar == "-", index + 1 < text.count, text[index + 1] == "-" {
-                while index + 1 < text.count, text[index + 1] != "\n" { index += 1 }
+            } else if scalar == "-", index + 1 < scalars.count, scalars[index + 1] == "-" {
+                while index + 1 < scalars.count, scalars[index + 1] != "\n" { index += 1 }
             } else {
                 depth += scalar == "{" ? 1 : scalar == "}" ? -1 : 0
             }
@@ -105,19 +105,19 @@ struct NginxParser {
         }
     }
 
-    private mutating func token() -> Token? {
-        while index < text.count {
-            switch text[index] {
+    private mutating func nextToken() -> Token? {
+        while index < scalars.count {
+            switch scalars[index] {
             case "\n":
                 line += 1
                 index += 1
             case " ", "\t", "\r", "\u{FEFF}", "\u{A0}": index += 1
-            case "#": while index < text.count, text[index] != "\n" { index += 1 }
+            case "#": while index < scalars.count, scalars[index] != "\n" { index += 1 }
             case ";": return consume(.semicolon)
             case "{": return consume(.open)
             case "}": return consume(.close)
-            case "\"", "'": return .word(quoted())
-            default: return .word(unquoted())
+            case "\"", "'": return .word(readQuotedWord())
+            default: return .word(readUnquotedWord())
             }
         }
         return nil
@@ -128,20 +128,20 @@ struct NginxParser {
         return token
     }
 
-    private mutating func quoted() -> String {
-        let quote = text[index]
+    private mutating func readQuotedWord() -> String {
+        let quote = scalars[index]
         index += 1
         var word = String.UnicodeScalarView()
-        while index < text.count, text[index] != quote { appendCharacter(into: &word) }
+        while index < scalars.count, scalars[index] != quote { appendCharacter(into: &word) }
         index += 1
         return String(word)
     }
 
-    private mutating func unquoted() -> String {
+    private mutating func readUnquotedWord() -> String {
         var word = String.UnicodeScalarView()
-        while index < text.count, !" \t\r\n;".unicodeScalars.contains(text[index]) {
+        while index < scalars.count, !" \t\r\n;".unicodeScalars.contains(scalars[index]) {
             // In a variable such as ${name} braces belong to the word.
-            if text[index] == "{", word.last != "$" { break }
+            if scalars[index] == "{", word.last != "$" { break }
             appendCharacter(into: &word)
         }
         return String(word)
@@ -151,8 +151,8 @@ struct NginxParser {
     ///
     /// Regex backslashes are preserved.
     private mutating func appendCharacter(into word: inout String.UnicodeScalarView) {
-        if text[index] == "\\", index + 1 < text.count {
-            let next = text[index + 1]
+        if scalars[index] == "\\", index + 1 < scalars.count {
+            let next = scalars[index + 1]
             let escapes: [Unicode.Scalar: Unicode.Scalar] = [
                 "\"": "\"", "'": "'", "\\": "\\", "t": "\t", "r": "\r", "n": "\n",
             ]
@@ -161,8 +161,8 @@ struct NginxParser {
             index += 2
             return
         }
-        if text[index] == "\n" { line += 1 }
-        word.append(text[index])
+        if scalars[index] == "\n" { line += 1 }
+        word.append(scalars[index])
         index += 1
     }
 }

@@ -13,9 +13,9 @@ struct NginxDocumentRoot {
     /// Whether precompressed sibling files are served.
     var isPrecompressed = false
     /// Media types by file extension.
-    var types = Settings()
+    var mediaTypesByExtension = Settings()
     /// Names of index pages.
-    var index: [String]
+    var indexFiles: [String]
     /// The paths for `files.try`.
     ///
     /// Empty for the defaults.
@@ -30,14 +30,16 @@ struct NginxDocumentRoot {
     /// `path`: Makes a path from the nginx configuration absolute.
     init?(_ scope: NginxScope, path absolute: (String) -> String) {
         let names = ["root", "alias"]
-        guard let level = scope.levels.last(where: { $0.contains { names.contains($0.name) } }),
+        guard let level = scope.enclosingBlocks.last(where: { $0.contains { names.contains($0.name) } }),
             let directive = level.last(where: { names.contains($0.name) })
         else { return nil }
         self.directive = directive
         let text = directive.argument
         let isAlias = directive.name == "alias"
         // A nested location inherits the enclosing location's directory and aliased prefix.
-        let owner = scope.levels.joined().last { $0.name == "location" && $0.block == level }.map { NginxLocation($0) }
+        let owner = scope.enclosingBlocks.joined().last { $0.name == "location" && $0.block == level }.map {
+            NginxLocation($0)
+        }
         guard text.hasPrefix("/") else { return nil }
         var directory = text
         switch (isAlias, owner?.kind) {
@@ -56,8 +58,8 @@ struct NginxDocumentRoot {
         default: return nil
         }
         self.path = MatchBuilder.withoutTrailingSlash(directory)
-        let pages = scope.last("index")?.arguments ?? ["index.html"]
-        index = pages.filter { !$0.contains("$") && !$0.hasPrefix("/") }
+        let pages = scope.lastDirective("index")?.arguments ?? ["index.html"]
+        indexFiles = pages.filter { !$0.contains("$") && !$0.hasPrefix("/") }
         guard !path.isEmpty, path != "/" else { return nil }
     }
 
@@ -81,10 +83,10 @@ struct NginxDocumentRoot {
     /// The keys of `files`.
     var settings: Settings {
         var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
-        if !index.isEmpty, index != ["index.html"] { settings["index"] = .list(index.map { .text($0) }) }
+        if !indexFiles.isEmpty, indexFiles != ["index.html"] { settings["index"] = .list(indexFiles.map { .text($0) }) }
         if !tryPaths.isEmpty { settings["try"] = .list(tryPaths.map { .text($0) }) }
         if isPrecompressed { settings["precompressed"] = "true" }
-        if !types.isEmpty { settings["types"] = .mapping(types) }
+        if !mediaTypesByExtension.isEmpty { settings["types"] = .mapping(mediaTypesByExtension) }
         return settings
     }
 

@@ -30,27 +30,27 @@ package enum NginxFragment {
     ///
     /// `hasGroups`: Whether `$1` refers to a capture group of the path regex.
     package static func template(_ text: String, hasGroups: Bool = false) -> String? {
-        var translator = NginxTemplate(scope: NginxScope(levels: []))
+        var translator = NginxTemplate(scope: NginxScope(enclosingBlocks: []))
         translator.hasLocalCaptures = hasGroups
         return normalized(text).flatMap { translator.template($0) }.flatMap { $0.contains("${map:") ? nil : $0 }
     }
 
     /// Converts a string with nginx variables to a hash key.
-    package static func key(_ text: String) -> String? {
-        normalized(text).flatMap(NginxTemplate(scope: NginxScope(levels: [])).key).flatMap {
+    package static func hashKey(_ text: String) -> String? {
+        normalized(text).flatMap(NginxTemplate(scope: NginxScope(enclosingBlocks: [])).key).flatMap {
             $0.contains("${map:") ? nil : $0
         }
     }
 
     /// The route action for `return STATUS TARGET`, or nil if a variable is unsupported.
     package static func redirect(to target: String, status: Int, hasGroups: Bool) -> Settings? {
-        var translator = NginxTemplate(scope: NginxScope(levels: []))
+        var translator = NginxTemplate(scope: NginxScope(enclosingBlocks: []))
         translator.hasLocalCaptures = hasGroups
         return normalized(target).flatMap { translator.redirect(to: $0, status: status, keepsQuery: false) }?.target
     }
 
     /// Parses a size such as `8m` into bytes.
-    package static func size(_ text: String) -> Int? { UnitConverter.size(text) }
+    package static func parseSize(_ text: String) -> Int? { UnitConverter.parseSize(text) }
 
     /// Translates a snippet.
     ///

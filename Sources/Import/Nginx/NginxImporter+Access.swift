@@ -9,31 +9,31 @@ extension NginxImporter {
         let isDenied = ConditionExpression.not(isAllowed(in: scope)).resolved(ConditionExpression.ListenerInfo())
         if isDenied != .constant(false), !satisfiesAny(in: scope) {
             var route = ImportedRoute.status(403)
-            route.origin = rules(in: scope).last { $0.name == "deny" }?.origin
+            route.origin = accessRules(in: scope).last { $0.name == "deny" }?.origin
             route.settings = responseHeaders(in: scope, status: 403)
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
             steps.append(.route(isDenied, route))
         }
         // With `satisfy any`, other addresses are denied if no supported authentication remains.
-        let addressSuffices = scope.last("satisfy")?.argument == "any" && !steps.isEmpty
+        let addressSuffices = scope.lastDirective("satisfy")?.argument == "any" && !steps.isEmpty
         if let restriction = unsupportedRestriction(in: scope, addressSuffices: addressSuffices) {
             var route = ImportedRoute.status(403)
             route.origin = restriction.origin
             steps.append(.route(.constant(true), route))
         }
-        return steps + (scope.limit.map { methods($0, in: scope) } ?? [])
+        return steps + (scope.limit.map { limitExceptSteps($0, in: scope) } ?? [])
     }
 
-    private func rules(in scope: NginxScope) -> [NginxDirective] {
-        scope.levels.last { $0.contains { $0.name == "allow" || $0.name == "deny" } } ?? []
+    private func accessRules(in scope: NginxScope) -> [NginxDirective] {
+        scope.enclosingBlocks.last { $0.contains { $0.name == "allow" || $0.name == "deny" } } ?? []
     }
 
     /// The condition that the `allow` and `deny` rules admit the client IP.
     func isAllowed(in scope: NginxScope) -> ConditionExpression {
-        rules(in: scope).reversed().reduce(ConditionExpression.constant(true)) { rest, rule in
+        accessRules(in: scope).reversed().reduce(ConditionExpression.constant(true)) { rest, rule in
             switch rule.name {
-            case "allow": .any([Self.client(rule.argument), rest])
-            case "deny": .all([.not(Self.client(rule.argument)), rest])
+            case "allow": .any([Self.clientCondition(rule.argument), rest])
+            case "deny": .all([.not(Self.clientCondition(rule.argument)), rest])
             default: rest
             }
         }.resolved(ConditionExpression.ListenerInfo())
@@ -47,30 +47,30 @@ extension NginxImporter {
                 remarks.add(.changed, directive.text, at: directive.position, advice)
                 return nil
             }
-            remarks.add(.refused, directive.text, at: directive.position, advice)
+            remarks.add(.denied, directive.text, at: directive.position, advice)
             return directive
         }
-        let names = Set(scope.levels.joined().map(\.name))
+        let names = Set(scope.enclosingBlocks.joined().map(\.name))
         return names.sorted().lazy.compactMap { name -> NginxDirective? in
-            guard let last = scope.last(name), last.argument != "off",
-                case .refused? = NginxDirectiveTable.rule(for: name)?.resolved(for: last.arguments)
+            guard let last = scope.lastDirective(name), last.argument != "off",
+                case .denied? = NginxDirectiveTable.rule(for: name)?.resolved(for: last.arguments)
             else { return nil }
             return last
         }.first
     }
 
     /// Translates `limit_except GET { deny all; }`, which restricts all other methods.
-    private func methods(_ limit: NginxDirective, in scope: NginxScope) -> [RoutingStep] {
-        let others = ConditionExpression.not(limit.methods)
+    private func limitExceptSteps(_ limit: NginxDirective, in scope: NginxScope) -> [RoutingStep] {
+        let others = ConditionExpression.not(limit.methodCondition)
         let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
-        return denySteps(in: NginxScope(levels: [rules])).map { step in
+        return denySteps(in: NginxScope(enclosingBlocks: [rules])).map { step in
             guard case .route(let when, var route) = step else { return step }
             route.settings = responseHeaders(in: scope, status: 403)
             return .route(.all([others, when]), route)
         }
     }
 
-    private static func client(_ network: String) -> ConditionExpression {
+    private static func clientCondition(_ network: String) -> ConditionExpression {
         switch network {
         case "all": .constant(true)
         case "unix:": .condition(.client, [.exact("unix")])
@@ -81,7 +81,7 @@ extension NginxImporter {
 
 extension NginxDirective {
     /// The requests with a method that a `limit_except` names; GET includes HEAD.
-    var methods: ConditionExpression {
+    var methodCondition: ConditionExpression {
         .condition(.method, (arguments + (arguments.contains("GET") ? ["HEAD"] : [])).map { .exact($0) })
     }
 }

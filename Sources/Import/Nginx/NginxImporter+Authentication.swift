@@ -33,14 +33,16 @@ extension NginxImporter {
 
     /// Whether either an allowed address or valid credentials are sufficient.
     func satisfiesAny(in scope: NginxScope) -> Bool {
-        guard scope.last("satisfy")?.argument == "any", case .key? = authentication(in: scope) else { return false }
+        guard scope.lastDirective("satisfy")?.argument == "any", case .key? = authentication(in: scope) else {
+            return false
+        }
         return isAllowed(in: scope) != .constant(true)
     }
 
     /// The scope's authentication, or nil if it requires none.
     func authentication(in scope: NginxScope) -> AuthSetting? {
         func inForce(_ name: String) -> NginxDirective? {
-            scope.last(name).flatMap { $0.argument == "off" ? nil : $0 }
+            scope.lastDirective(name).flatMap { $0.argument == "off" ? nil : $0 }
         }
         let (password, service, token) = (inForce("auth_basic"), inForce("auth_request"), inForce("auth_jwt"))
         guard let directive = password ?? service ?? token else { return nil }
@@ -53,11 +55,12 @@ extension NginxImporter {
     }
 
     private func basicAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
-        guard let file = scope.last("auth_basic_user_file")?.argument, !file.isEmpty, !file.contains("$") else {
+        guard let file = scope.lastDirective("auth_basic_user_file")?.argument, !file.isEmpty, !file.contains("$")
+        else {
             return .unusable(directive, advice: "set basic_auth.users_file")
         }
         var settings = Settings()
-        settings["users_file"] = .text(path(file))
+        settings["users_file"] = .text(resolvePath(file))
         if !directive.argument.contains("$") { settings["realm"] = .text(directive.argument) }
         settings["user_header"] = userHeader(in: scope).map { .text($0) }
         return .key("basic_auth", .mapping(settings))
@@ -66,18 +69,22 @@ extension NginxImporter {
     /// Translates `auth_jwt` with a JWKS file or URL.
     private func jwtAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
         var settings = Settings()
-        if let file = scope.last("auth_jwt_key_file")?.argument, !file.contains("$") {
-            settings["jwks_file"] = .text(path(file))
-        } else if let request = scope.last("auth_jwt_key_request")?.argument,
-            let pass = scope.levels.joined().last(where: { $0.name == "location" && $0.arguments.last == request })?
-                .block?
-                .last(where: { $0.name == "proxy_pass" }), !pass.argument.contains("$")
+        if let file = scope.lastDirective("auth_jwt_key_file")?.argument, !file.contains("$") {
+            settings["jwks_file"] = .text(resolvePath(file))
+        } else if let request = scope.lastDirective("auth_jwt_key_request")?.argument,
+            let pass = scope.enclosingBlocks.joined().last(where: {
+                $0.name == "location" && $0.arguments.last == request
+            })?
+            .block?
+            .last(where: { $0.name == "proxy_pass" }), !pass.argument.contains("$")
         {
             settings["jwks_url"] = .text(pass.argument)
         } else {
             return .unusable(directive, advice: "set jwt.jwks_file or jwt.jwks_url")
         }
-        settings["leeway"] = scope.last("auth_jwt_leeway").flatMap { ValueConversion.seconds.value($0.arguments) }
+        settings["leeway"] = scope.lastDirective("auth_jwt_leeway").flatMap {
+            ValueConversion.seconds.convert($0.arguments)
+        }
         if let token = directive.arguments.last(where: { $0.hasPrefix("token=") })?.dropFirst(6) {
             switch NginxVariable.subject(token.filter { !"${}".contains($0) }) {
             case .cookie(let name): settings["cookie"] = .text(name)
@@ -86,7 +93,7 @@ extension NginxImporter {
             }
         }
         // Headers that carry JWT claims.
-        for header in scope.all("proxy_set_header") where header.arguments.count == 2 {
+        for header in scope.allDirectives("proxy_set_header") where header.arguments.count == 2 {
             guard let name = header.arguments[1].wholeMatch(of: #/\$\{?jwt_claim_(\w+)\}?/#)?.output.1 else { continue }
             settings[["claim_headers", header.argument]] = .text(String(name))
         }
@@ -94,7 +101,7 @@ extension NginxImporter {
     }
 
     private func forwardAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
-        let locations = scope.levels.joined().filter { $0.name == "location" }
+        let locations = scope.enclosingBlocks.joined().filter { $0.name == "location" }
         let exact = locations.last { $0.arguments.last == directive.argument }
         let location = exact ?? scope.location(for: directive.argument)?.directive
         // The location may fall back to a named location.
@@ -109,7 +116,7 @@ extension NginxImporter {
         var settings = Settings()
         settings["pool"] = .text(pool)
         settings["path"] = .text(target.path ?? directive.argument)
-        let headers = scope.all("auth_request_set").compactMap {
+        let headers = scope.allDirectives("auth_request_set").compactMap {
             NginxTemplate.authResponseHeader($0).map { Setting.text($0) }
         }
         if !headers.isEmpty { settings["copy_headers"] = .list(headers) }
@@ -124,7 +131,8 @@ extension NginxImporter {
 
     /// The login URL for a 401 from the auth service: the error page, or the target of its named location.
     private func loginURL(in scope: NginxScope, _ locations: [NginxDirective]) -> String? {
-        guard let page = scope.all("error_page").last(where: { $0.arguments.contains("401") })?.arguments.last else {
+        guard let page = scope.allDirectives("error_page").last(where: { $0.arguments.contains("401") })?.arguments.last
+        else {
             return nil
         }
         let named = locations.last { $0.arguments.last == page }?.block?.last { $0.name == "return" }?.arguments.last

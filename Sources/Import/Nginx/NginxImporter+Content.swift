@@ -5,14 +5,14 @@ import Base
 
 extension NginxImporter {
     /// The steps that deny unauthorized clients and send the rest to the content handler.
-    func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
+    func contentSteps(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let steps = requiringAuth(unauthenticatedContent(block, in: scope, location: location), in: scope)
         // Methods that `limit_except` does not list may have separate authentication or a separate backend.
         guard let limit = scope.limit, let own = limit.block,
             Self.hasHandler(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
         else { return steps }
-        let others = content(of: Self.hasHandler(own) ? own : block, in: scope.entering(own), location: location)
-        return [.group(limit.methods, steps), .group(.constant(true), others)]
+        let others = contentSteps(of: Self.hasHandler(own) ? own : block, in: scope.entering(own), location: location)
+        return [.group(limit.methodCondition, steps), .group(.constant(true), others)]
     }
 
     /// The content steps without authentication.
@@ -21,7 +21,7 @@ extension NginxImporter {
     {
         let steps = denySteps(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.deniesRequests { return steps }
-        let handlers = block.filter { Self.handlers.contains($0.name) && $0.argument != "off" }
+        let handlers = block.filter { Self.handlerDirectives.contains($0.name) && $0.argument != "off" }
         let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
         // Next to `proxy_pass`, `try_files` proxies only requests for existing files.
         let hasTryFiles = scope.tryFiles != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
@@ -29,17 +29,17 @@ extension NginxImporter {
             redirectDepth >= Self.maxRedirectDepth || fallbackLocation(after: tried, in: scope) == nil
         {
             let advice = "nginx proxied only requests for existing files: add a route with 'pool' to proxy all"
-            let comment = remarks.add(.unserved, tried.text, at: tried.position, advice)
-            return steps + [.route(.constant(true), .unserved(comment))]
+            let comment = remarks.add(.returns501, tried.text, at: tried.position, advice)
+            return steps + [.route(.constant(true), .notImplemented(comment))]
         }
         if let directive = handler, !hasTryFiles {
             switch directive.name {
-            case "proxy_pass", "grpc_pass": return steps + proxied(directive, in: scope, location: location)
+            case "proxy_pass", "grpc_pass": return steps + proxyPassSteps(directive, in: scope, location: location)
             case "stub_status", "api", "status":
                 let advice = "use apus top or GET /metrics on the admin API"
-                let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
-                return steps + [.route(.constant(true), .unserved(comment))]
-            default: return steps + [unserved(directive)]
+                let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
+                return steps + [.route(.constant(true), .notImplemented(comment))]
+            default: return steps + [notImplementedStep(directive)]
             }
         }
         if let tried = scope.tryFiles, redirectDepth < Self.maxRedirectDepth,
@@ -49,17 +49,21 @@ extension NginxImporter {
             defer { redirectDepth -= 1 }
             let serving = next.directive.block ?? []
             // A named location inherits from the server, not from the location that refers to it.
-            var inner = scope.server.entering(serving)
+            var inner = scope.serverScope.entering(serving)
             let comments = reportDirectives(serving)
             let rewriting = rewritePhase(serving, in: &inner, location: next)
-            var rest = rewriting.isOver ? [] : content(of: serving, in: inner, location: location)
+            var rest = rewriting.isOver ? [] : contentSteps(of: serving, in: inner, location: location)
             // The server's access rules were already applied, unless this location overrides them.
-            let hasRules = scope.levels.dropFirst(2).joined().contains { ["allow", "deny"].contains($0.name) }
-            if !hasRules, rest.count > 1 { rest.removeFirst(min(denySteps(in: scope.server).count, rest.count - 1)) }
-            let all = Self.commented(rewriting.steps + rest, comments)
+            let hasRules = scope.enclosingBlocks.dropFirst(2).joined().contains { ["allow", "deny"].contains($0.name) }
+            if !hasRules, rest.count > 1 {
+                rest.removeFirst(min(denySteps(in: scope.serverScope).count, rest.count - 1))
+            }
+            let all = Self.addingComments(rewriting.steps + rest, comments)
             // A common idiom names a nonexistent file, so that every request reaches the fallback.
             if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
-            if !hasTryFiles, let files = files(in: scope, location: location, next: all) { return steps + files }
+            if !hasTryFiles, let files = staticFileSteps(in: scope, location: location, next: all) {
+                return steps + files
+            }
             remarks.add(
                 .changed,
                 tried.text,
@@ -72,25 +76,29 @@ extension NginxImporter {
             block.last { $0.name == name }
         }.first
         // Without a root there is nothing to serve.
-        guard let source = own ?? scope.last("root") else { return steps + [notFound(in: scope)] }
-        return steps + (files(in: scope, location: location) ?? [unserved(source)])
+        guard let source = own ?? scope.lastDirective("root") else { return steps + [notFoundStep(in: scope)] }
+        return steps + (staticFileSteps(in: scope, location: location) ?? [notImplementedStep(source)])
     }
 
     /// The named proxy location that `try_files` falls back to, if any.
     private func fallbackLocation(after tried: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tried.arguments.last, !last.hasPrefix("=") else { return nil }
-        let named = scope.levels.joined().filter { $0.name == "location" && $0.argument == last }.last
+        let named = scope.enclosingBlocks.joined().filter { $0.name == "location" && $0.argument == last }.last
         let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
-        guard let found, found.isProxied, !scope.levels.contains(found.directive.block ?? []) else { return nil }
+        guard let found, found.isProxied, !scope.enclosingBlocks.contains(found.directive.block ?? []) else {
+            return nil
+        }
         return found
     }
 
     /// A 501 step for static files that cannot be imported, or for an unsupported handler.
-    private func unserved(_ directive: NginxDirective) -> RoutingStep {
+    private func notImplementedStep(_ directive: NginxDirective) -> RoutingStep {
         let isFiles = ["root", "alias", "index", "try_files", "autoindex"].contains(directive.name)
         let reason = isFiles ? "Apus would serve different files than nginx" : "unsupported handler"
         let advice = "\(reason): keep it in nginx on a separate port and proxy to it"
-        var route = ImportedRoute.unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
+        var route = ImportedRoute.notImplemented(
+            remarks.add(.returns501, directive.text, at: directive.position, advice)
+        )
         route.origin = directive.origin
         return .route(.constant(true), route)
     }
@@ -98,20 +106,22 @@ extension NginxImporter {
     // MARK: Backends
 
     /// The routes for a `proxy_pass`: one per possible value of its variables.
-    private func proxied(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
+    private func proxyPassSteps(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
+        -> [RoutingStep]
+    {
         if let shares = splitClients(directive, in: scope) { return [shares] }
         return scope.possibleValues(directive.argument).map { possible in
             guard let target = NginxTarget(possible.text, isGRPC: directive.name == "grpc_pass"),
                 let pool = pool(for: target, in: scope)
             else {
                 let advice = "list the backends in pools and add a route for each pool"
-                let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
-                return .route(possible.when, .unserved(comment))
+                let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
+                return .route(possible.when, .notImplemented(comment))
             }
             var route = ImportedRoute.pool(pool)
             route.origin = directive.origin
             route.settings = settings(in: scope, target: target, pool: pool)
-            if case .path(let expression)? = scope.groups { route.captures.groups = expression }
+            if case .path(let expression)? = scope.groups { route.captures.captureRegex = expression }
             if let path = target.path, !path.isEmpty {
                 let isVerbatim = directive.argument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
                 rewrite(&route, to: path, isVerbatim: isVerbatim, location: location, in: scope)
@@ -122,7 +132,7 @@ extension NginxImporter {
 
     /// Translates `split_clients` into weighted pools.
     private func splitClients(_ directive: NginxDirective, in scope: NginxScope) -> RoutingStep? {
-        let splits = scope.levels.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
+        let splits = scope.enclosingBlocks.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
         guard let split = splits.last(where: { directive.argument.contains($0.arguments[1]) }) else { return nil }
         var rest = 10_000
         var shares: [Setting] = []

@@ -6,8 +6,8 @@ extension NginxImporter {
     /// The steps for a static file location, or nil if Apus would serve different files.
     ///
     /// `next`: The steps of the fallback location for missing files.
-    func files(in scope: NginxScope, location: NginxLocation?, next: [RoutingStep]? = nil) -> [RoutingStep]? {
-        guard var directory = NginxDocumentRoot(scope, path: path), let directive = directory.directive else {
+    func staticFileSteps(in scope: NginxScope, location: NginxLocation?, next: [RoutingStep]? = nil) -> [RoutingStep]? {
+        guard var directory = NginxDocumentRoot(scope, path: resolvePath), let directive = directory.directive else {
             return nil
         }
         var route = ImportedRoute(target: Settings())
@@ -38,10 +38,10 @@ extension NginxImporter {
         }
         if rest.target["respond.status"] != "404" { route.target = rest.target }
         directory.isPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
-        directory.types = mediaTypes(in: scope).byEnding
-        if scope.isOn("autoindex"), let list = scope.last("autoindex") {
+        directory.mediaTypesByExtension = mediaTypes(in: scope).byEnding
+        if scope.isOn("autoindex"), let list = scope.lastDirective("autoindex") {
             remarks.add(
-                .missing,
+                .notImported,
                 list.text,
                 at: list.position,
                 "directory listings are not supported: the directory is treated as not found"
@@ -53,18 +53,22 @@ extension NginxImporter {
             next != nil || hasIndex(directory)
         {
             rest.settings["rewrite.path"] = nil
-            steps.append(.route(Self.directoryRequests, rest))
+            steps.append(.route(Self.trailingSlashCondition, rest))
         }
         if next == nil { addPageRules(&route, directory, in: scope, location: location) }
         route.target["files"] = .mapping(directory.settings)
         directory.replacePath(of: &route)
-        if directory.file != nil, case .path(let expression)? = scope.groups { route.captures.groups = expression }
+        if directory.file != nil, case .path(let expression)? = scope.groups {
+            route.captures.captureRegex = expression
+        }
         route.origin = directive.origin
         return steps + [.route(.constant(true), route)]
     }
 
     /// Matches paths that end in a slash.
-    private static var directoryRequests: ConditionExpression { .condition(.path, [Pattern(kind: .suffix, text: "/")]) }
+    private static var trailingSlashCondition: ConditionExpression {
+        .condition(.path, [Pattern(kind: .suffix, text: "/")])
+    }
 
     /// The settings of a route for files.
     private func fileSettings(in scope: NginxScope) -> Settings {
@@ -72,7 +76,7 @@ extension NginxImporter {
         let rules = mediaTypes(in: scope).rules + (settings["response_rules"]?.elements ?? [])
         settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
         if !scope.isOn("etag", otherwise: true) { settings.append(["etag"], to: ["response_headers", "remove"]) }
-        settings.fill(from: errorPages(in: scope, isForFiles: true))
+        settings.addMissingEntries(from: errorPages(in: scope, isForFiles: true))
         settings["intercept_errors"] = nil
         settings["compression"] = compression(in: scope)
         settings["rate_limit"] = rateLimit(in: scope)
@@ -94,7 +98,7 @@ extension NginxImporter {
 
     /// Whether an index file currently exists in the directory.
     private func hasIndex(_ directory: NginxDocumentRoot) -> Bool {
-        directory.index.contains { !environment.paths(matching: "\(directory.path)/\($0)").isEmpty }
+        directory.indexFiles.contains { !environment.paths(matching: "\(directory.path)/\($0)").isEmpty }
     }
 
     /// Reports that Apus hides dotfiles, unless nginx denies them too.
@@ -114,7 +118,8 @@ extension NginxImporter {
         location: NginxLocation?
     ) {
         guard directory.servesDirectoryRequests, location?.mayEndInSlash ?? true else { return }
-        let pages = directory.index.map { (location?.literalPrefix ?? "") + "/\($0)" } + directory.tryPaths.suffix(1)
+        let pages =
+            directory.indexFiles.map { (location?.literalPrefix ?? "") + "/\($0)" } + directory.tryPaths.suffix(1)
         for page in pages where !page.contains("$") {
             guard let candidate = scope.location(for: page), candidate.directive != location?.directive,
                 candidate.directive.block?.contains(where: \.isRedirect) ?? false
@@ -137,13 +142,15 @@ extension NginxImporter {
 
     /// Whether the page's location requires different authentication than the referring location.
     private func hasDifferentAuth(_ path: String, in scope: NginxScope) -> Bool {
-        guard let block = scope.location(for: path)?.directive.block, !scope.levels.contains(block) else {
+        guard let block = scope.location(for: path)?.directive.block, !scope.enclosingBlocks.contains(block) else {
             return false
         }
-        let there = scope.server.entering(block)
+        let there = scope.serverScope.entering(block)
         let names = ["auth_basic", "auth_request", "auth_jwt"]
         return names.contains { there.isOn($0) }
-            && (names + ["auth_basic_user_file"]).contains { there.last($0)?.arguments != scope.last($0)?.arguments }
+            && (names + ["auth_basic_user_file"]).contains {
+                there.lastDirective($0)?.arguments != scope.lastDirective($0)?.arguments
+            }
     }
 
     /// Steps that prevent index scripts, and files with the same extension, from being served as source.
@@ -157,10 +164,10 @@ extension NginxImporter {
             let isOwn = location != nil && scope.location(for: path)?.directive == location?.directive
             return isOwn ? Self.scriptExtensions.contains(where: name.hasSuffix) : mustNotServe(path, in: scope)
         }
-        guard let code = directory.index.first(where: isScript) else { return [] }
-        directory.index.removeAll(where: isScript)
+        guard let code = directory.indexFiles.first(where: isScript) else { return [] }
+        directory.indexFiles.removeAll(where: isScript)
         func exists(_ name: String) -> Bool { !environment.paths(matching: "\(directory.path)/\(name)").isEmpty }
-        guard let directive = scope.last("index") ?? directory.directive else { return [] }
+        guard let directive = scope.lastDirective("index") ?? directory.directive else { return [] }
         var steps: [RoutingStep] = []
         let advice =
             hasDifferentAuth((location?.literalPrefix ?? "") + "/\(code)", in: scope)
@@ -169,15 +176,15 @@ extension NginxImporter {
         if let dot = code.lastIndex(of: "."), scope.location(for: "/x" + code[dot...])?.servesFiles ?? true,
             Self.scriptExtensions.contains(String(code[dot...])), location?.mayEndInSlash ?? true
         {
-            let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
+            let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
             let files = Pattern(kind: .suffix, text: String(code[dot...]))
-            steps.append(.route(.condition(.path, [files]), .unserved(comment)))
+            steps.append(.route(.condition(.path, [files]), .notImplemented(comment)))
         }
         // If a static index exists and the script does not, nginx served the static index.
-        if !exists(code), directory.index.contains(where: exists) { return steps }
+        if !exists(code), directory.indexFiles.contains(where: exists) { return steps }
         guard location?.mayEndInSlash ?? true else { return steps }
-        let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
-        return steps + [.route(Self.directoryRequests, .unserved(comment))]
+        let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
+        return steps + [.route(Self.trailingSlashCondition, .notImplemented(comment))]
     }
 
     // MARK: try_files
@@ -196,12 +203,12 @@ extension NginxImporter {
         let last = scope.page(named: tryPaths.popLast() ?? "")
         if last.hasPrefix("=") {
             rest = .status(Int(last.dropFirst()).flatMap { 200...599 ~= $0 ? $0 : nil } ?? 404)
-        } else if !hasNext, let page = page(last, of: directory, in: scope) {
+        } else if !hasNext, let page = fallbackPagePath(last, of: directory, in: scope) {
             tryPaths.append(page)
         } else if !hasNext {
             let advice =
                 "the fallback is not supported: keep it in nginx on a separate port and proxy to it"
-            let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
+            let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
             directory.comments.append(comment)
             rest = .status(501)
         }
@@ -210,7 +217,7 @@ extension NginxImporter {
                 candidate.replacing("$uri", with: "").allSatisfy { $0 != "$" } && !mustNotServe(candidate, in: scope)
             if !isKnown {
                 remarks.add(
-                    .missing,
+                    .notImported,
                     "\(candidate) of \(directive.text)",
                     at: directive.position,
                     "Apus skips this try_files path"
@@ -223,7 +230,7 @@ extension NginxImporter {
     }
 
     /// The path of the `try_files` fallback within the directory, or nil if it is not a static file there.
-    private func page(_ text: String, of directory: NginxDocumentRoot, in scope: NginxScope) -> String? {
+    private func fallbackPagePath(_ text: String, of directory: NginxDocumentRoot, in scope: NginxScope) -> String? {
         let path = String(text.prefix { $0 != "?" })
         guard !path.isEmpty, !path.hasPrefix("@"), !mustNotServe(path.replacing("$uri", with: "/x"), in: scope) else {
             return nil
@@ -233,18 +240,20 @@ extension NginxImporter {
         if let prefix = directory.prefix {
             return path.hasPrefix(prefix) ? "/" + path.dropFirst(prefix.count).drop { $0 == "/" } : nil
         }
-        let candidate = scope.server.entering(scope.location(for: path)?.directive.block ?? [])
-        return NginxDocumentRoot(candidate, path: self.path).map { $0.prefix == nil && $0.path == directory.path }
+        let candidate = scope.serverScope.entering(scope.location(for: path)?.directive.block ?? [])
+        return NginxDocumentRoot(candidate, path: self.resolvePath).map {
+            $0.prefix == nil && $0.path == directory.path
+        }
             ?? false
             ? path : nil
     }
 
     /// Translates `error_page 404 =200 /index.html` into an additional path to try.
     private func addFallbackPage(_ directory: inout NginxDocumentRoot, in scope: NginxScope) {
-        let pages = scope.all("error_page").filter(\.isNotFoundFallback)
+        let pages = scope.allDirectives("error_page").filter(\.isNotFoundFallback)
         guard let directive = pages.last else { return }
-        guard let page = page(directive.arguments.last ?? "", of: directory, in: scope) else {
-            remarks.add(.missing, directive.text, at: directive.position, "add the page to files.try")
+        guard let page = fallbackPagePath(directive.arguments.last ?? "", of: directory, in: scope) else {
+            remarks.add(.notImported, directive.text, at: directive.position, "add the page to files.try")
             return
         }
         directory.try(["$uri", "$uri/", page])
@@ -261,12 +270,12 @@ extension NginxImporter {
     ) {
         let pages =
             directory.tryPaths.filter { !$0.contains("$") }
-            + ((location?.text ?? "/") == "/" ? directory.index.map { "/\($0)" } : [])
+            + ((location?.text ?? "/") == "/" ? directory.indexFiles.map { "/\($0)" } : [])
         guard directory.prefix == nil, let page = pages.first(where: { !$0.hasSuffix("/") }),
             let candidate = scope.location(for: page), candidate.directive != location?.directive,
             candidate.directive.block?.contains(where: { ["add_header", "expires"].contains($0.name) }) ?? false
         else { return }
-        let own = responseHeaders(in: scope.server.entering(candidate.directive.block ?? []), isForFiles: true)
+        let own = responseHeaders(in: scope.serverScope.entering(candidate.directive.block ?? []), isForFiles: true)
         var rules = own["response_rules"]?.elements ?? []
         if let always = own["response_headers.add"] { rules.append(["headers": ["set": always]]) }
         let pagesRules = rules.map { rule -> Setting in

@@ -5,11 +5,11 @@ import ApusConfiguration
 extension NginxImporter {
     /// Reads the settings for the whole node.
     func readGlobalSettings(_ scope: NginxScope) {
-        site.settings = keys(of: .site, in: scope)
+        site.settings = mappedSettings(of: .topLevel, in: scope)
         if site.settings["log.level"] == "error" || site.settings["log.level"] == "info" {
             site.settings["log.level"] = nil
         }
-        let logs = scope.levels.joined().flatMap { directive in
+        let logs = scope.enclosingBlocks.joined().flatMap { directive in
             directive.name == "access_log" ? [directive] : (directive.block ?? []).filter { $0.name == "access_log" }
         }.filter { $0.argument != "off" }
         guard let log = logs.first else { return }
@@ -40,13 +40,14 @@ extension NginxImporter {
         let combined =
             #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
         let name = log.arguments.dropFirst().first { !$0.contains("=") } ?? "combined"
-        guard name != "combined", let format = scope.all("log_format").last(where: { $0.argument == name }) else {
+        guard name != "combined", let format = scope.allDirectives("log_format").last(where: { $0.argument == name })
+        else {
             return "combined"
         }
         let parts = format.arguments.dropFirst().filter { !$0.hasPrefix("escape=") }
         guard let template = NginxTemplate(scope: scope).template(parts.joined(), isForLog: true) else {
             remarks.add(
-                .missing,
+                .notImported,
                 "log_format \(name)",
                 at: format.position,
                 "set log.access.format; json includes every field"

@@ -19,7 +19,8 @@ extension NginxImporter {
 
     /// Imports the headers sent to the backend.
     func readRequestHeaders(_ settings: inout Settings, in scope: NginxScope, target: NginxTarget) {
-        let headers = scope.all("proxy_set_header") + (target.isGRPC ? scope.all("grpc_set_header") : [])
+        let headers =
+            scope.allDirectives("proxy_set_header") + (target.isGRPC ? scope.allDirectives("grpc_set_header") : [])
         var host: String? = target.host
         if !scope.isOn("proxy_pass_request_headers", otherwise: true) {
             // nginx sends no forwarding headers in this case either.
@@ -32,12 +33,12 @@ extension NginxImporter {
             if Self.automaticHeaders[name]?.contains(certain) ?? false {
                 site.passesForwardedHeaders =
                     site.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
-                Self.keep(name, in: &settings)
+                Self.keepHeader(name, in: &settings)
             } else if name == "host" {
                 let keepsHost = ["$host", "$http_host", "$host:$server_port", "$server_name"].contains(value)
                 host = keepsHost ? nil : value == "$proxy_host" ? host : NginxTemplate(scope: scope).template(value)
             } else {
-                write(header, certain, to: &settings, in: scope)
+                setRequestHeader(header, certain, to: &settings, in: scope)
             }
         }
         if let host, !host.contains("${env:") { settings["rewrite.host"] = .text(host) }
@@ -65,12 +66,17 @@ extension NginxImporter {
     }
 
     /// Takes an automatic header off the removal list.
-    private static func keep(_ name: String, in settings: inout Settings) {
+    private static func keepHeader(_ name: String, in settings: inout Settings) {
         guard let removed = settings["request_headers.remove"]?.elements else { return }
         settings["request_headers.remove"] = .list(removed.filter { $0.text != name })
     }
 
-    private func write(_ header: NginxDirective, _ value: String, to settings: inout Settings, in scope: NginxScope) {
+    private func setRequestHeader(
+        _ header: NginxDirective,
+        _ value: String,
+        to settings: inout Settings,
+        in scope: NginxScope
+    ) {
         let name = header.argument
         func remove() { settings.append([.text(name)], to: ["request_headers", "remove"]) }
         if value.isEmpty { return remove() }
@@ -78,7 +84,7 @@ extension NginxImporter {
         if value.hasPrefix("$jwt_claim_") { return scope.isOn("auth_jwt") ? () : remove() }
         if value.contains("remote_user") {
             // Only `basic_auth` may supply the user name.
-            if let user = userHeader(in: scope), let text = text(value, of: user, in: scope) {
+            if let user = userHeader(in: scope), let text = remoteUserTemplate(value, of: user, in: scope) {
                 if user.lowercased() != name.lowercased() { settings[["request_headers", "set", name]] = .text(text) }
                 return
             }
@@ -99,7 +105,7 @@ extension NginxImporter {
         // Remove the header, so that clients cannot spoof it.
         remove()
         remarks.add(
-            .missing,
+            .notImported,
             header.text,
             at: header.position,
             "unsupported variable: the header is not sent to backends"
@@ -108,13 +114,15 @@ extension NginxImporter {
 
     /// The header that passes the user name to backends, or nil without basic authentication.
     func userHeader(in scope: NginxScope) -> String? {
-        guard scope.isOn("auth_basic"), scope.last("auth_basic_user_file") != nil else { return nil }
-        let headers = scope.all("proxy_set_header").filter { $0.arguments.last?.contains("remote_user") ?? false }
+        guard scope.isOn("auth_basic"), scope.lastDirective("auth_basic_user_file") != nil else { return nil }
+        let headers = scope.allDirectives("proxy_set_header").filter {
+            $0.arguments.last?.contains("remote_user") ?? false
+        }
         let plain = headers.first { ["$remote_user", "${remote_user}"].contains($0.arguments.last) }
         return plain?.argument ?? (headers.isEmpty ? nil : "X-Remote-User")
     }
 
-    private func text(_ value: String, of user: String, in scope: NginxScope) -> String? {
+    private func remoteUserTemplate(_ value: String, of user: String, in scope: NginxScope) -> String? {
         let marked = value.replacing(#/\$\{?remote_user\}?/#) { _ in
             "$http_\(user.lowercased().replacing("-", with: "_"))"
         }
@@ -133,9 +141,10 @@ extension NginxImporter {
         var settings = Settings()
         let isSuccess = status.map(Self.addHeaderStatuses.contains)
         var onSuccess = Settings()
-        for header in scope.all("add_header") where header.arguments.count >= 2 && !header.arguments[1].isEmpty {
+        for header in scope.allDirectives("add_header")
+        where header.arguments.count >= 2 && !header.arguments[1].isEmpty {
             guard let value = NginxTemplate(scope: scope).template(header.arguments[1]) else {
-                remarks.add(.missing, header.text, at: header.position, "unsupported variable")
+                remarks.add(.notImported, header.text, at: header.position, "unsupported variable")
                 continue
             }
             let line = value.split(whereSeparator: \.isNewline).map { $0.trimmingPrefix(while: \.isWhitespace) }.joined(
@@ -149,7 +158,7 @@ extension NginxImporter {
                 onSuccess.append([.text(line)], to: ["add", header.argument])
             }
         }
-        if let expires = scope.last("expires"), isSuccess != false {
+        if let expires = scope.lastDirective("expires"), isSuccess != false {
             readExpires(expires, in: scope, status, &settings, &onSuccess)
         }
         guard status == nil else { return settings }
@@ -158,7 +167,7 @@ extension NginxImporter {
             let statuses = Setting.list(Self.addHeaderStatuses.map { .text("\($0)") })
             rules.append(["match": ["status": statuses], "headers": .mapping(onSuccess)])
         }
-        if let charset = charset(in: scope) { rules.append(charset) }
+        if let charset = charsetRule(in: scope) { rules.append(charset) }
         if isForFiles {
             settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
             return settings
@@ -170,13 +179,15 @@ extension NginxImporter {
             ])
         }
         // Remove hidden headers first, so that headers added under the same name survive.
-        let passed = scope.all("proxy_pass_header").map { $0.argument.lowercased() }
+        let passed = scope.allDirectives("proxy_pass_header").map { $0.argument.lowercased() }
         let added =
             (settings["response_headers.add"] ?? .list([])).settings.entries
             + (onSuccess["add"]?.settings.entries ?? [])
-        let hidden = (scope.all("proxy_hide_header") + scope.all("grpc_hide_header")).map(\.argument)
+        let hidden = (scope.allDirectives("proxy_hide_header") + scope.allDirectives("grpc_hide_header")).map(
+            \.argument
+        )
         let replaced = hidden.filter { name in added.contains { $0.key.lowercased() == name.lowercased() } }
-        let first = Self.hidden.filter { !passed.contains($0) } + replaced
+        let first = Self.defaultHiddenHeaders.filter { !passed.contains($0) } + replaced
         if !first.isEmpty { rules.insert(["headers": ["remove": .list(first.map { .text($0) })]], at: 0) }
         if !rules.isEmpty { settings["response_rules"] = .list(rules) }
         let others = hidden.filter { !replaced.contains($0) }.map { Setting.text($0) }
@@ -185,7 +196,7 @@ extension NginxImporter {
     }
 
     /// Backend response headers that nginx hides by default.
-    private static let hidden = ["server", "x-accel-buffering", "x-accel-expires"]
+    private static let defaultHiddenHeaders = ["server", "x-accel-buffering", "x-accel-expires"]
 
     private func readExpires(
         _ expires: NginxDirective,
@@ -200,14 +211,19 @@ extension NginxImporter {
             return
         }
         guard let value = Self.expiry(expires) else {
-            remarks.add(.missing, expires.text, at: expires.position, "set 'expires' to a duration in response_rules")
+            remarks.add(
+                .notImported,
+                expires.text,
+                at: expires.position,
+                "set 'expires' to a duration in response_rules"
+            )
             return
         }
         if status == nil {
             settings.append([["expires": value]], to: ["response_rules"])
         } else {
             let age = ["epoch": "no-cache", "max": "max-age=315360000"][value.text ?? ""]
-            let seconds = UnitConverter.duration(expires.argument, unit: 1_000).map { "max-age=\($0 / 1_000)" }
+            let seconds = UnitConverter.parseDuration(expires.argument, unit: 1_000).map { "max-age=\($0 / 1_000)" }
             settings.append([.text(age ?? seconds ?? "no-cache")], to: ["response_headers", "add", "Cache-Control"])
         }
     }
@@ -221,19 +237,21 @@ extension NginxImporter {
         case "epoch", "max": return .text(expires.argument)
         case let time where time.hasPrefix("-"): return "epoch"
         case let time:
-            return UnitConverter.duration(time, unit: 1_000).map { .text(UnitConverter.formattedDuration($0 / 1_000)) }
+            return UnitConverter.parseDuration(time, unit: 1_000).map {
+                .text(UnitConverter.formattedDuration($0 / 1_000))
+            }
         }
     }
 
     /// Translates `charset`, which is appended to text content types that have none.
-    private func charset(in scope: NginxScope) -> Setting? {
-        guard let charset = scope.last("charset")?.argument, charset != "off", !charset.contains("$") else {
+    private func charsetRule(in scope: NginxScope) -> Setting? {
+        guard let charset = scope.lastDirective("charset")?.argument, charset != "off", !charset.contains("$") else {
             return nil
         }
         let usual = [
             "text/html", "text/xml", "text/plain", "text/vnd.wap.wml", "application/javascript", "application/rss+xml",
         ]
-        var types = (scope.last("charset_types")?.arguments).map { ["text/html"] + $0 } ?? usual
+        var types = (scope.lastDirective("charset_types")?.arguments).map { ["text/html"] + $0 } ?? usual
         // The current name of the same media type.
         if types.contains("application/javascript") { types.append("text/javascript") }
         let expression = "(" + types.map(Pattern.escaped).joined(separator: "|") + ")"

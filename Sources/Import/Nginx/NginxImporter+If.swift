@@ -8,7 +8,7 @@ extension NginxImporter {
     /// Variables that it sets are added to the scope.
     ///
     /// `rest`: The following directives, which also run for requests whose settings the `if` merely changes.
-    func conditional(
+    func ifBlockSteps(
         _ directive: NginxDirective,
         before rest: [NginxDirective],
         in scope: inout NginxScope,
@@ -20,10 +20,10 @@ extension NginxImporter {
         var inner = scope.entering(block)
         let comments = reportDirectives(block)
         let outerGroups = scope.groups
-        if let found = NginxCondition.groups(of: directive, in: scope) {
+        if let found = NginxCondition.captureGroups(of: directive, in: scope) {
             inner.groups = found.groups
             if let expression = NginxCondition.words(of: directive)?.last {
-                inner.define(groupsOf: expression, in: found.key)
+                inner.defineVariables(groupsOf: expression, in: found.key)
             }
         }
         scope.groups = inner.groups
@@ -36,26 +36,27 @@ extension NginxImporter {
             let isOn = block.contains { $0.name == "break" }
             let later = rewritePhase(isOn ? [] : rest, in: &inner, location: location)
             steps.steps += later.steps
-            if !later.isOver { steps.steps += content(of: own, in: inner, location: location) }
+            if !later.isOver { steps.steps += contentSteps(of: own, in: inner, location: location) }
         }
         guard !steps.steps.isEmpty else { return [] }
         let restricts = steps.steps.contains {
             if case .route(_, let route) = $0 { route.deniesRequests } else { false }
         }
-        guard when.hasUnknown else { return [.group(when, Self.commented(steps.steps, comments))] }
+        guard when.hasUnknownCondition else { return [.group(when, Self.addingComments(steps.steps, comments))] }
         // The condition is unsupported, so the matching requests are unknown.
         let advice = "unsupported condition: add a route with an equivalent 'match'"
-        let comment = remarks.add(restricts ? .refused : .unserved, directive.text, at: directive.position, advice)
+        let comment = remarks.add(restricts ? .denied : .returns501, directive.text, at: directive.position, advice)
         let responses =
-            restricts ? Self.commented(steps.steps, [comment]) : [.route(.constant(true), .unserved(comment))]
+            restricts
+            ? Self.addingComments(steps.steps, [comment]) : [.route(.constant(true), .notImplemented(comment))]
         return [.group(when, responses)]
     }
 
     /// Whether a block has a directive that serves requests.
-    static func hasHandler(_ block: [NginxDirective]) -> Bool { block.contains { handlers.contains($0.name) } }
+    static func hasHandler(_ block: [NginxDirective]) -> Bool { block.contains { handlerDirectives.contains($0.name) } }
 
     /// Content handler directives.
-    static let handlers: Set = [
+    static let handlerDirectives: Set = [
         "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "empty_gif",
         "random_index", "dav_methods", "image_filter", "perl", "js_content", "content_by_lua_block",
         "content_by_lua_file", "stub_status", "api", "status",
@@ -67,14 +68,14 @@ extension NginxImporter {
         return block.contains { directive in
             guard !others.contains(directive.name) else { return false }
             return switch NginxDirectiveTable.rule(for: directive.name)?.resolved(for: directive.arguments) {
-            case .handled, .key, .refused: true
+            case .handled, .mappedKey, .denied: true
             default: false
             }
         }
     }
 
     /// Expressions that refer to the requested file.
-    private static let requestedFile: Set = [
+    private static let requestedFileVariables: Set = [
         "$request_filename", "$document_root$uri", "$document_root/$uri", "$document_root$request_uri",
     ]
 
@@ -84,9 +85,9 @@ extension NginxImporter {
     private func steps(forMissingFiles directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
         -> [RoutingStep]?
     {
-        let hasLocations = scope.server.levels.last?.contains { $0.name == "location" } ?? false
+        let hasLocations = scope.serverScope.enclosingBlocks.last?.contains { $0.name == "location" } ?? false
         guard let words = NginxCondition.words(of: directive), words.count == 2, ["!-e", "!-f"].contains(words[0]),
-            Self.requestedFile.contains(words[1]), location != nil || !hasLocations
+            Self.requestedFileVariables.contains(words[1]), location != nil || !hasLocations
         else { return nil }
         let block = directive.block ?? []
         let tryPaths = words[0] == "!-e" ? ["$uri", "$uri/"] : ["$uri"]
@@ -96,14 +97,15 @@ extension NginxImporter {
             ])
         }
         if Self.hasHandler(block) {
-            let next = content(of: block, in: scope.entering(block), location: location)
-            return files(in: tried("@next"), location: location, next: next)
+            let next = contentSteps(of: block, in: scope.entering(block), location: location)
+            return staticFileSteps(in: tried("@next"), location: location, next: next)
         }
         guard let rewrite = block.first(where: { $0.name == "rewrite" }), rewrite.arguments.count > 1,
             !["redirect", "permanent"].contains(rewrite.arguments.last)
         else { return nil }
         let page = rewrite.arguments[1].prefix { $0 != "?" }
-        return page.hasPrefix("/") && !page.contains("$") ? files(in: tried(String(page)), location: location) : nil
+        return page.hasPrefix("/") && !page.contains("$")
+            ? staticFileSteps(in: tried(String(page)), location: location) : nil
     }
 
     /// Evaluates a file test such as `-f`.
@@ -114,7 +116,7 @@ extension NginxImporter {
         else {
             return nil
         }
-        let root = scope.last("root").map { path($0.argument) } ?? ""
+        let root = scope.lastDirective("root").map { resolvePath($0.argument) } ?? ""
         let file = scope.singleValue(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
         let dependsOnRequest = file.contains("$")
         let advice =

@@ -7,17 +7,17 @@ extension NginxImporter {
     ///
     /// `unit`: `connections` or `sessions`.
     func clientLimit(in scope: NginxScope, of unit: String = "connections") -> Setting? {
-        let zones = scope.levels.joined().filter { $0.name == "limit_conn_zone" }
+        let zones = scope.enclosingBlocks.joined().filter { $0.name == "limit_conn_zone" }
         var found: Settings?
-        let limits = scope.isOn("limit_conn_dry_run") ? [] : scope.all("limit_conn")
+        let limits = scope.isOn("limit_conn_dry_run") ? [] : scope.allDirectives("limit_conn")
         for limit in limits where limit.arguments.count == 2 {
-            if unit == "connections", scope.levels.joined().contains(where: { $0.name == "location" }) {
+            if unit == "connections", scope.enclosingBlocks.joined().contains(where: { $0.name == "location" }) {
                 reportLimitStatus("limit_conn_status", of: limit, in: scope)
             }
             let name = "zone=\(limit.argument)"
             let zone = zones.last { zone in zone.arguments.contains { $0.split(separator: ":").first == name[...] } }
             guard let key = zone?.argument.filter({ !"${}".contains($0) }) else {
-                remarks.add(.missing, limit.text, at: limit.position, "undefined zone; set client_limit")
+                remarks.add(.notImported, limit.text, at: limit.position, "undefined zone; set client_limit")
                 continue
             }
             var settings = Settings()
@@ -28,13 +28,18 @@ extension NginxImporter {
             case .cookie(let name) where unit == "connections": settings["key.cookie"] = .text(name)
             default:
                 let advice = "the limit is shared by all clients: set max_connections or max_requests on the listener"
-                remarks.add(.missing, limit.text, at: limit.position, advice)
+                remarks.add(.notImported, limit.text, at: limit.position, advice)
                 continue
             }
             if found == nil {
                 found = settings
             } else {
-                remarks.add(.missing, limit.text, at: limit.position, "Apus supports only one client_limit per route")
+                remarks.add(
+                    .notImported,
+                    limit.text,
+                    at: limit.position,
+                    "Apus supports only one client_limit per route"
+                )
             }
         }
         return found.map { .mapping($0) }

@@ -5,14 +5,14 @@ import ApusConfiguration
 extension NginxImporter {
     /// Reads an `upstream`.
     func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
-        let name = NameSanitizer.unique(upstream.argument, taken: site.pools.map(\.name))
-        upstreams[upstream.argument] = name
+        let name = NameSanitizer.uniqueName(upstream.argument, taken: site.pools.map(\.name))
+        poolNamesByUpstream[upstream.argument] = name
         let block = upstream.block ?? []
-        let index = site.pool(named: name)
-        let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstream[$0] }
+        let index = site.findOrAddPool(named: name)
+        let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstreamRules[$0] }
         var pool = site.pools[index]
         pool.comments = reportDirectives(block, in: table)
-        pool.settings = keys(of: .pool, in: NginxScope(levels: [block]), table: table)
+        pool.settings = mappedSettings(of: .pool, in: NginxScope(enclosingBlocks: [block]), table: table)
         if let hash = block.last(where: { $0.name == "hash" }) { readHash(hash, outer, &pool) }
         if let sticky = block.last(where: { $0.name == "sticky" }) { readSticky(sticky, &pool) }
         var backends: [Setting] = []
@@ -51,13 +51,13 @@ extension NginxImporter {
                 }
             case "fail_timeout":
                 if pool.settings["passive_health"]?.text == nil {
-                    let time = ValueConversion.seconds.value([value])
+                    let time = ValueConversion.seconds.convert([value])
                     pool.settings["passive_health.base_ejection"] = time
                     pool.settings["passive_health.max_ejection"] = time
                 }
             case "slow_start":
                 remarks.add(
-                    .missing,
+                    .notImported,
                     server.text,
                     at: server.position,
                     "slow_start needs a health_check; set both for the pool"
@@ -65,7 +65,7 @@ extension NginxImporter {
             case "service": address = "_\(value)._tcp.\(server.argument)"
             case "resolve", "route": break
             default:
-                remarks.add(.missing, "\(name) of \(server.text)", at: server.position, "has no known equivalent")
+                remarks.add(.notImported, "\(name) of \(server.text)", at: server.position, "has no known equivalent")
             }
         }
         if address.hasPrefix("_") { return ["srv": .text(address)] }
@@ -97,7 +97,7 @@ extension NginxImporter {
     private func readSticky(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
         guard sticky.argument == "cookie", sticky.arguments.count > 1 else {
             let advice = "set sticky.app_cookie to the name of the application's cookie"
-            pool.comments.append(remarks.add(.missing, sticky.text, at: sticky.position, advice))
+            pool.comments.append(remarks.add(.notImported, sticky.text, at: sticky.position, advice))
             return
         }
         pool.settings["sticky.cookie.name"] = .text(sticky.arguments[1])
@@ -105,7 +105,7 @@ extension NginxImporter {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             switch parts[0] {
             case "expires":
-                pool.settings["sticky.cookie.ttl"] = parts.last.flatMap { ValueConversion.seconds.value([$0]) }
+                pool.settings["sticky.cookie.ttl"] = parts.last.flatMap { ValueConversion.seconds.convert([$0]) }
             case "domain":
                 pool.settings["sticky.cookie.domain"] = parts.last.map { .text(String($0.drop { $0 == "." })) }
             case "path": pool.settings["sticky.cookie.path"] = parts.last.map { .text($0) }
@@ -121,15 +121,15 @@ extension NginxImporter {
     func pool(for target: NginxTarget, in scope: NginxScope) -> String? {
         let kind = (target.isSecure ? "s" : "") + (target.isGRPC ? "c" : "")
         let key = target.authority + "|" + kind
-        if let name = targets[key] { return name }
-        let upstream = upstreams[target.authority]
-        let isTaken = upstream.map { name in targets.values.contains(name) } ?? false
-        var pool = ImportedConfig.Pool(name: upstream ?? name(for: target))
+        if let name = poolNamesByTarget[key] { return name }
+        let upstream = poolNamesByUpstream[target.authority]
+        let isTaken = upstream.map { name in poolNamesByTarget.values.contains(name) } ?? false
+        var pool = ImportedConfig.Pool(name: upstream ?? poolName(for: target))
         if let upstream, let own = site.pools.first(where: { $0.name == upstream }) { pool = own }
         // Backends that are reached in two ways, such as with TLS and without, need two pools.
-        if upstream == nil || isTaken { pool.name = NameSanitizer.unique(pool.name, taken: site.pools.map(\.name)) }
+        if upstream == nil || isTaken { pool.name = NameSanitizer.uniqueName(pool.name, taken: site.pools.map(\.name)) }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
-        pool.settings.fill(from: keys(of: .pool, in: scope))
+        pool.settings.addMissingEntries(from: mappedSettings(of: .pool, in: scope))
         site.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
         if mayHaveMultipleBackends(pool), pool.settings["passive_health"]?.text == nil {
             let wait: Setting = "10s"
@@ -140,7 +140,7 @@ extension NginxImporter {
                 ],
                 to: &pool.settings
             )
-            let reasons = (scope.last("proxy_next_upstream")?.arguments ?? []).compactMap { reason in
+            let reasons = (scope.lastDirective("proxy_next_upstream")?.arguments ?? []).compactMap { reason in
                 reason.hasPrefix("http_5") ? Setting.text(String(reason.dropFirst(5))) : nil
             }
             pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
@@ -148,8 +148,8 @@ extension NginxImporter {
         if target.isGRPC { pool.settings["protocol"] = "h2" }
         if target.isSecure { pool.settings["tls"] = .mapping(tls(in: scope, target: target)) }
         readHealthCheck(in: scope, &pool)
-        site.pools[site.pool(named: pool.name)] = pool
-        targets[key] = pool.name
+        site.pools[site.findOrAddPool(named: pool.name)] = pool
+        poolNamesByTarget[key] = pool.name
         return pool.name
     }
 
@@ -161,7 +161,7 @@ extension NginxImporter {
         return !address.hasPrefix("unix:") && !address.hasPrefix("localhost:") && address.contains(#/^[a-zA-Z_$]/#)
     }
 
-    private func name(for target: NginxTarget) -> String {
+    private func poolName(for target: NginxTarget) -> String {
         if target.authority.hasPrefix("unix:") {
             return target.authority.split(separator: "/").last.map(String.init) ?? "local"
         }
@@ -180,34 +180,42 @@ extension NginxImporter {
         if !scope.isOn(kind + "verify") {
             tls["verify"] = "false"
         } else {
-            tls["ca"] = scope.last(kind + "trusted_certificate").map { .text($0.argument) }
-            if tls["ca"] != nil { tls["verify_depth"] = .text(scope.last(kind + "verify_depth")?.argument ?? "1") }
+            tls["ca"] = scope.lastDirective(kind + "trusted_certificate").map { .text($0.argument) }
+            if tls["ca"] != nil {
+                tls["verify_depth"] = .text(scope.lastDirective(kind + "verify_depth")?.argument ?? "1")
+            }
         }
         let name =
-            scope.last(kind + "name")?.argument ?? (upstreams[target.authority] == nil ? nil : target.authority)
+            scope.lastDirective(kind + "name")?.argument
+            ?? (poolNamesByUpstream[target.authority] == nil ? nil : target.authority)
         if let name, ["$host", "$http_host", "$ssl_server_name"].contains(name) {
             tls["server_name"] = "${host}"
         } else if let name, !name.contains("$"), name.contains(".") {
             tls["server_name"] = .text(name)
         }
-        if scope.last(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
-        tls["certificate"] = scope.last(kind + "certificate").map { .text($0.argument) }
-        tls["key"] = scope.last(kind + "certificate_key").map { .text($0.argument) }
+        if scope.lastDirective(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
+        tls["certificate"] = scope.lastDirective(kind + "certificate").map { .text($0.argument) }
+        tls["key"] = scope.lastDirective(kind + "certificate_key").map { .text($0.argument) }
         return tls
     }
 
     /// Imports the `health_check` directive of NGINX Plus.
     private func readHealthCheck(in scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
-        guard let check = scope.last("health_check"), pool.settings["health_check"] == nil else { return }
+        guard let check = scope.lastDirective("health_check"), pool.settings["health_check"] == nil else { return }
         var settings = Settings(entries: [.init(key: "path", value: "/")])
         let keys = ["fails": "unhealthy_threshold", "passes": "healthy_threshold", "port": "port", "uri": "path"]
         for option in check.arguments {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2 else { continue }
-            if parts[0] == "interval" { settings["interval"] = ValueConversion.seconds.value([parts[1]]) }
+            if parts[0] == "interval" { settings["interval"] = ValueConversion.seconds.convert([parts[1]]) }
             if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
             if parts[0] == "match" {
-                remarks.add(.missing, check.text, at: check.position, "set health_check.expected_statuses and expect")
+                remarks.add(
+                    .notImported,
+                    check.text,
+                    at: check.position,
+                    "set health_check.expected_statuses and expect"
+                )
             }
         }
         settings["expected_statuses"] = "200-399"

@@ -23,13 +23,13 @@ extension NginxImporter {
         let known = servers.filter { $0.contains(#/^([0-9.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?$/#) }
         guard !known.isEmpty else {
             let advice = "the system's DNS servers are used; set resolver.servers to IP addresses"
-            remarks.add(.missing, resolver.text, at: resolver.position, advice)
+            remarks.add(.notImported, resolver.text, at: resolver.position, advice)
             return
         }
         let written = known.map { $0.hasSuffix("]") ? String($0.dropFirst().dropLast()) : $0 }
         site.settings["resolver.servers"] = .list(written.prefix(8).map { .text($0) })
         let time = resolver.arguments.last { $0.hasPrefix("valid=") }?.dropFirst("valid=".count)
-        site.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.value([String($0)]) }
+        site.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.convert([String($0)]) }
         if resolver.arguments.contains("ipv6=off") {
             remarks.add(.changed, resolver.text, at: resolver.position, "IPv6 addresses of backends are used, too")
         }

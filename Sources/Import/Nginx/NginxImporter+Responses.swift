@@ -23,7 +23,7 @@ extension NginxImporter {
         let usual: Set = [500, 502, 503, 504]
         var settings = Settings()
         var statuses: [Int] = []
-        for directive in scope.all("error_page") where !(isForFiles && directive.isNotFoundFallback) {
+        for directive in scope.allDirectives("error_page") where !(isForFiles && directive.isNotFoundFallback) {
             // With `auth_request`, the 401 page becomes the login URL.
             if directive.arguments.dropLast().contains("401"), scope.isOn("auth_request") { continue }
             let codes = directive.arguments.dropLast().compactMap(Int.init)
@@ -31,7 +31,7 @@ extension NginxImporter {
                 let path = pageFile(directive.arguments.last ?? "", in: scope)
             else {
                 let advice = "set error_pages to files that end in .html, .json or .txt"
-                remarks.add(.missing, directive.text, at: directive.position, advice)
+                remarks.add(.notImported, directive.text, at: directive.position, advice)
                 continue
             }
             statuses += codes
@@ -51,7 +51,7 @@ extension NginxImporter {
         guard page.hasPrefix("/"), !page.contains("$"),
             [".html", ".htm", ".json", ".txt"].contains(where: page.lowercased().hasSuffix)
         else { return nil }
-        let locations = scope.levels.joined().filter { directive in
+        let locations = scope.enclosingBlocks.joined().filter { directive in
             directive.name == "location" && directive.arguments.last.map { page.hasPrefix($0) } ?? false
         }
         let location = locations.max { ($0.arguments.last?.count ?? 0) < ($1.arguments.last?.count ?? 0) }
@@ -61,7 +61,7 @@ extension NginxImporter {
             return alias + page.dropFirst(location?.arguments.last?.count ?? 0)
         }
         // Fall back to the default root of Debian's nginx.
-        let root = scope.entering(block).last("root")?.argument ?? "/usr/share/nginx/html"
+        let root = scope.entering(block).lastDirective("root")?.argument ?? "/usr/share/nginx/html"
         return root.hasPrefix("/") && !root.contains("$") ? MatchBuilder.withoutTrailingSlash(root) + page : nil
     }
 
@@ -73,16 +73,20 @@ extension NginxImporter {
     func compression(in scope: NginxScope) -> Setting? {
         guard scope.isOn("gzip") else { return nil }
         var settings = Settings()
-        let types = scope.last("gzip_types")?.arguments ?? []
+        let types = scope.lastDirective("gzip_types")?.arguments ?? []
         if types.contains("*") {
             settings["types"] = "*/*"
         } else if !types.allSatisfy(ResponseSettings.Compression.isText) {
             settings["types"] = .list((["text/html"] + types.filter { $0 != "text/html" }).map { .text($0) })
         }
-        if let size = scope.last("gzip_min_length").flatMap({ UnitConverter.size($0.argument) }), size != 1_024 {
+        if let size = scope.lastDirective("gzip_min_length").flatMap({ UnitConverter.parseSize($0.argument) }),
+            size != 1_024
+        {
             settings["min_size"] = .text(UnitConverter.formatted(bytes: size))
         }
-        if let level = scope.last("gzip_comp_level")?.argument, level != "1" { settings["level"] = .text(level) }
+        if let level = scope.lastDirective("gzip_comp_level")?.argument, level != "1" {
+            settings["level"] = .text(level)
+        }
         return settings.isEmpty ? "true" : .mapping(settings)
     }
 
@@ -95,7 +99,7 @@ extension NginxImporter {
             ("proxy_cookie_domain", "cookie_domains"),
         ]
         for (name, key) in keys {
-            for directive in scope.all(name) where directive.arguments != ["default"] {
+            for directive in scope.allDirectives(name) where directive.arguments != ["default"] {
                 let words = directive.arguments
                 if words == ["off"] {
                     if key == "locations", rewritesHost { return "false" }
@@ -105,7 +109,7 @@ extension NginxImporter {
                     !words.contains(where: { $0.contains { "$; ".contains($0) } })
                 else {
                     let advice = "set rewrite_back.\(key) to literal values"
-                    remarks.add(.missing, directive.text, at: directive.position, advice)
+                    remarks.add(.notImported, directive.text, at: directive.position, advice)
                     continue
                 }
                 settings[[key, words[0]]] = .text(words[1])

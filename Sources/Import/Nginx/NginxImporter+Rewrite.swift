@@ -4,30 +4,30 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// The steps of a `rewrite` in a server or a location.
-    func rewritten(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
+    func rewriteSteps(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let words = directive.arguments
         guard words.count >= 2 else { return [] }
         let flag = words.count > 2 ? words[2] : ""
         var rewrite = SimplifiedRewrite(words[0], words[1])
         var inner = scope
-        inner.groups = .path(rewrite.expression)
+        inner.groups = .path(rewrite.pathRegex)
         func unserved(_ advice: String) -> ImportedRoute {
-            .unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
+            .notImplemented(remarks.add(.returns501, directive.text, at: directive.position, advice))
         }
         let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
         if isRedirect {
             // A route for /path/ also matches /path, which may have its own location.
             if let old = rewrite.replacedPrefix, scope.location(for: old)?.text == old {
-                rewrite.prefix = nil
+                rewrite.newPrefix = nil
                 rewrite.condition = .condition(.path, [Pattern(kind: .regexSearch, text: words[0])])
             }
             let status = flag == "permanent" ? 301 : 302
             guard var route = NginxTemplate(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
             else { return [.route(rewrite.condition, unserved("unsupported variable"))] }
             (route.settings, route.origin) = (responseHeaders(in: scope, status: status), directive.origin)
-            route.captures.groups = rewrite.expression
+            route.captures.captureRegex = rewrite.pathRegex
             // A prefix replacement needs no capture group.
-            if rewrite.prefix != nil, let path = route.target["redirect.path"]?.text,
+            if rewrite.newPrefix != nil, let path = route.target["redirect.path"]?.text,
                 path.hasSuffix("/${1}") || path == "${1}"
             {
                 route.target["redirect.path"] = nil
@@ -57,22 +57,25 @@ extension NginxImporter {
         guard redirectDepth < Self.maxRedirectDepth else { return nil }
         redirectDepth += 1
         defer { redirectDepth -= 1 }
-        let block = scope.levels.last ?? []
+        let block = scope.enclosingBlocks.last ?? []
         let flag = directive.arguments.count > 2 ? directive.arguments[2] : ""
         // Without a flag, the location search restarts after the last directive, unless a `break` follows.
         let rest = block.drop { $0 != directive }
         let stays = flag == "break" || flag.isEmpty && rest.contains { $0.name == "break" }
         if stays, let location {
             let own = Self.hasHandler(block) ? block : location.directive.block ?? []
-            return content(of: own, in: scope, location: nil)
+            return contentSteps(of: own, in: scope, location: nil)
         }
         // Search the server's locations again with the new path.
-        guard scope.levels.count > 1 else { return nil }
-        let outer = NginxScope(levels: Array(scope.levels.prefix(2)), generatedMaps: scope.generatedMaps)
+        guard scope.enclosingBlocks.count > 1 else { return nil }
+        let outer = NginxScope(
+            enclosingBlocks: Array(scope.enclosingBlocks.prefix(2)),
+            generatedMaps: scope.generatedMaps
+        )
         let search = LocationSearch(directive: directive, rewrite: rewrite, target: target, origin: location)
         guard let found = locations(for: search, in: outer) else { return nil }
         if found.isOver { return found.steps }
-        return found.steps + content(of: scope.levels[1], in: scope.server, location: nil)
+        return found.steps + contentSteps(of: scope.enclosingBlocks[1], in: scope.serverScope, location: nil)
     }
 
     /// A search for the location that matches a rewritten path.
@@ -87,7 +90,7 @@ extension NginxImporter {
         /// The literal prefix of the rewritten path.
         var literalPrefix: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
         /// Whether the rewritten path depends on the request.
-        var varies: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
+        var dependsOnRequest: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
     }
 
     /// The steps of the locations that the rewritten path may match, and whether they handle every request.
@@ -96,17 +99,17 @@ extension NginxImporter {
     private func locations(for search: LocationSearch, in scope: NginxScope) -> (steps: [RoutingStep], isOver: Bool)? {
         var steps: [RoutingStep] = []
         let literalPrefix = search.literalPrefix
-        for next in NginxLocation.ordered(scope.levels.last ?? []) {
-            let matchesAll = (next.isPrefix || !search.varies) && next.accepts(String(literalPrefix))
+        for next in NginxLocation.ordered(scope.enclosingBlocks.last ?? []) {
+            let matchesAll = (next.isPrefix || !search.dependsOnRequest) && next.accepts(String(literalPrefix))
             let mayMatchSome =
                 next.kind == .regex ? literalPrefix.mayMatch(next.text) : next.text.hasPrefix(literalPrefix)
-            guard matchesAll || search.varies && mayMatchSome else { continue }
+            guard matchesAll || search.dependsOnRequest && mayMatchSome else { continue }
             let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
             if matchesAll { return own.map { (steps + $0, true) } }
             func unserved() -> [RoutingStep] {
                 let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"
-                let comment = remarks.add(.unserved, search.directive.text, at: search.directive.position, advice)
-                return [.route(.constant(true), .unserved(comment))]
+                let comment = remarks.add(.returns501, search.directive.text, at: search.directive.position, advice)
+                return [.route(.constant(true), .notImplemented(comment))]
             }
             steps.append(.group(condition(of: next, for: search), own ?? unserved()))
         }
@@ -117,9 +120,9 @@ extension NginxImporter {
     private func condition(of location: NginxLocation, for search: LocationSearch) -> ConditionExpression {
         guard case .condition(let condition) = location.condition else { return location.condition }
         let target = String(search.target.prefix { $0 != "?" })
-        let path = generatedMaps.name(
+        let path = generatedMaps.registerMap(
             of: "${path}",
-            matching: "^(?:\(search.rewrite.expression))$",
+            matching: "^(?:\(search.rewrite.pathRegex))$",
             target,
             as: "new-path"
         )
@@ -140,10 +143,11 @@ extension NginxImporter {
             if serving.contains(where: { $0.name == "return" }) {
                 var scope = scope
                 let own = rewritePhase(serving, in: &scope, location: next)
-                return inner.steps + own.steps + (own.isOver ? [] : content(of: serving, in: scope, location: next))
+                return inner.steps + own.steps
+                    + (own.isOver ? [] : contentSteps(of: serving, in: scope, location: next))
             }
         }
-        return inner.steps + content(of: serving, in: scope, location: next)
+        return inner.steps + contentSteps(of: serving, in: scope, location: next)
     }
 
     /// Applies the rewrite to a step.
@@ -169,14 +173,14 @@ extension NginxImporter {
                 }
                 target = own.dropLast("${path}".count) + target
             }
-            if let prefix = rewrite.prefix, !isElsewhere {
+            if let prefix = rewrite.newPrefix, !isElsewhere {
                 (route.settings["rewrite.path"], route.settings["rewrite.path_prefix"]) = (nil, .text(prefix))
                 route.captures.prefix = rewrite.replacedPrefix
             } else {
                 route.settings["rewrite.path_prefix"] = nil
                 let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
                 route.settings["rewrite.path"] = .text(String(parts[0]))
-                route.captures.groups = rewrite.expression
+                route.captures.captureRegex = rewrite.pathRegex
                 // The original query is appended, unless the target ends with `?`.
                 if parts.count == 2 {
                     let query = String(parts[1])

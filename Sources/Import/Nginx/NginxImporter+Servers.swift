@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// A server with one of its addresses.
-    private struct Entry {
+    private struct ServerBinding {
         var server: NginxDirective
         var listen: NginxListen
         var steps: [RoutingStep]
@@ -13,13 +13,13 @@ extension NginxImporter {
     /// Reads all `server`s.
     func readServers(_ servers: [NginxDirective], _ scope: NginxScope) {
         var addresses: [String] = []
-        var entries: [String: [Entry]] = [:]
+        var entries: [String: [ServerBinding]] = [:]
         for server in servers { reportInternalRedirects(server) }
         for server in servers {
             let steps = steps(ofServer: server, in: scope)
-            for listen in Self.listens(server) {
+            for listen in Self.listenDirectives(server) {
                 if entries[listen.address] == nil { addresses.append(listen.address) }
-                entries[listen.address, default: []].append(Entry(server: server, listen: listen, steps: steps))
+                entries[listen.address, default: []].append(ServerBinding(server: server, listen: listen, steps: steps))
             }
         }
         for address in addresses {
@@ -40,7 +40,7 @@ extension NginxImporter {
         }
     }
 
-    static func listens(_ server: NginxDirective) -> [NginxListen] {
+    static func listenDirectives(_ server: NginxDirective) -> [NginxListen] {
         let block = server.block ?? []
         let listens = block.filter { $0.name == "listen" }.map { directive in
             var listen = NginxListen(directive)
@@ -50,26 +50,28 @@ extension NginxImporter {
         return listens.isEmpty ? [NginxListen()] : listens
     }
 
-    private func listener(at address: String, _ entries: [Entry], _ scope: NginxScope) -> ImportedConfig.Listener {
+    private func listener(at address: String, _ entries: [ServerBinding], _ scope: NginxScope)
+        -> ImportedConfig.Listener
+    {
         let main = entries.firstIndex { $0.listen.isDefault } ?? 0
         let entries =
             entries.contains(where: \.listen.isSecure)
             ? withClientCertificateChecks(entries, main: main, scope) : entries
         let listen = entries[main].listen
-        let name = NameSanitizer.unique(listen.name, taken: site.listeners.map(\.name))
+        let name = NameSanitizer.uniqueName(listen.name, taken: site.listeners.map(\.name))
         var listener = ImportedConfig.Listener(name: name, address: address)
         listener.acceptsIPv4 = entries.contains(where: \.listen.acceptsIPv4)
         let isSecure = entries.contains(where: \.listen.isSecure)
         if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
         let inner = scope.entering(entries[main].server.block ?? [])
-        listener.settings.fill(from: keys(of: .listener, in: inner))
+        listener.settings.addMissingEntries(from: mappedSettings(of: .listener, in: inner))
         readTrustedProxies(
             of: &listener,
             in: inner,
             usesProxyProtocol: entries.contains(where: \.listen.usesProxyProtocol)
         )
         if isSecure { listener.settings["tls"] = .mapping(tls([entries[main]] + entries, scope)) }
-        let directives = entries.flatMap { $0.server.descendants } + scope.levels.joined()
+        let directives = entries.flatMap { $0.server.descendants } + scope.enclosingBlocks.joined()
         if let port = listen.port, ![80, 443].contains(port),
             directives.contains(where: { $0.arguments == ["Host", "$host"] })
         {
@@ -77,11 +79,11 @@ extension NginxImporter {
         }
         let others = entries.enumerated().filter { $0.offset != main }.map(\.element)
         let ordered = others.enumerated().sorted { one, other in
-            let ranks = [one, other].map { Self.rank(of: $0.element.server) }
+            let ranks = [one, other].map { Self.serverNamePrecedence(of: $0.element.server) }
             return ranks[0] != ranks[1] ? ranks[0] < ranks[1] : one.offset < other.offset
         }
         var steps = ordered.compactMap { _, entry in
-            Self.hosts(of: entry.server).map { RoutingStep.group($0, entry.steps) }
+            Self.hostCondition(of: entry.server).map { RoutingStep.group($0, entry.steps) }
         }
         steps.append(.group(.constant(true), entries[main].steps))
         let assembly = RouteAssembler(listenerInfo: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
@@ -100,7 +102,7 @@ extension NginxImporter {
             guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
             let advice =
                 "responses with X-Accel-Redirect become 501; let the backend send the file itself"
-            remarks.add(.unserved, location.text, at: mark.position, advice)
+            remarks.add(.returns501, location.text, at: mark.position, advice)
             site.hasInternalRedirects = true
         }
     }
@@ -108,7 +110,7 @@ extension NginxImporter {
     // MARK: Hosts
 
     /// The host condition from `server_name`, or nil if the server has no name.
-    static func hosts(of server: NginxDirective) -> ConditionExpression? {
+    static func hostCondition(of server: NginxDirective) -> ConditionExpression? {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
         let patterns = names.flatMap { name -> [Pattern] in
             if name.isEmpty || name == "_" || name.hasPrefix("$") { return [] }
@@ -124,7 +126,7 @@ extension NginxImporter {
     }
 
     /// Exact names precede wildcards, and longer wildcards precede shorter ones.
-    private static func rank(of server: NginxDirective) -> Int {
+    private static func serverNamePrecedence(of server: NginxDirective) -> Int {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
         if names.contains(where: { $0.hasPrefix("~") }) { return 2_000 }
         return names.filter { $0.hasPrefix("*") || $0.hasPrefix(".") || $0.hasSuffix("*") }.map { 1_000 - $0.count }
@@ -139,10 +141,10 @@ extension NginxImporter {
         in scope: NginxScope,
         usesProxyProtocol: Bool
     ) {
-        let networks = scope.all("set_real_ip_from").map { directive in
+        let networks = scope.allDirectives("set_real_ip_from").map { directive in
             Setting.text(directive.argument == "unix:" ? "unix" : CIDRNotation.normalized(directive.argument))
         }
-        let headerName = scope.last("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
+        let headerName = scope.lastDirective("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
         if usesProxyProtocol {
             let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
             listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
@@ -152,9 +154,11 @@ extension NginxImporter {
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
             if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
-            if !["x-real-ip", "x-forwarded-for"].contains(headerName), let header = scope.last("real_ip_header") {
+            if !["x-real-ip", "x-forwarded-for"].contains(headerName),
+                let header = scope.lastDirective("real_ip_header")
+            {
                 let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
-                listener.comments.append(remarks.add(.missing, header.text, at: header.position, advice))
+                listener.comments.append(remarks.add(.notImported, header.text, at: header.position, advice))
             }
         }
     }
@@ -168,18 +172,21 @@ extension NginxImporter {
         var isRequired: Bool { directive.argument == "on" }
     }
 
-    private func verification(of entry: Entry, _ scope: NginxScope) -> ClientVerification? {
+    private func verification(of entry: ServerBinding, _ scope: NginxScope) -> ClientVerification? {
         let inner = scope.entering(entry.server.block ?? [])
-        guard let directive = inner.last("ssl_verify_client"), directive.argument != "off",
-            let authority = inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate")
+        guard let directive = inner.lastDirective("ssl_verify_client"), directive.argument != "off",
+            let authority = inner.lastDirective("ssl_client_certificate")
+                ?? inner.lastDirective("ssl_trusted_certificate")
         else { return nil }
-        let crl = inner.last("ssl_crl").map { path($0.argument) }
-        let depth = inner.last("ssl_verify_depth")?.argument ?? "1"
-        return ClientVerification(directive: directive, ca: path(authority.argument), crl: crl, depth: depth)
+        let crl = inner.lastDirective("ssl_crl").map { resolvePath($0.argument) }
+        let depth = inner.lastDirective("ssl_verify_depth")?.argument ?? "1"
+        return ClientVerification(directive: directive, ca: resolvePath(authority.argument), crl: crl, depth: depth)
     }
 
     /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.
-    private func withClientCertificateChecks(_ entries: [Entry], main: Int, _ scope: NginxScope) -> [Entry] {
+    private func withClientCertificateChecks(_ entries: [ServerBinding], main: Int, _ scope: NginxScope)
+        -> [ServerBinding]
+    {
         let all = entries.map { verification(of: $0, scope) }
         guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
         return zip(entries, all).map { entry, own in
@@ -187,7 +194,7 @@ extension NginxImporter {
             var entry = entry
             if own.ca != first.ca || own.crl != first.crl || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
                 let advice = "a listener has one client CA, CRL and depth: give this server a separate address"
-                let comment = remarks.add(.refused, own.directive.text, at: own.directive.position, advice)
+                let comment = remarks.add(.denied, own.directive.text, at: own.directive.position, advice)
                 entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
             } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
                 entry.steps.insert(generatedMaps.requireClientCertificate(status: 400), at: 0)
@@ -196,7 +203,7 @@ extension NginxImporter {
         }
     }
 
-    private func tls(_ entries: [Entry], _ scope: NginxScope) -> Settings {
+    private func tls(_ entries: [ServerBinding], _ scope: NginxScope) -> Settings {
         var tls = Settings()
         var certificates: [Setting] = []
         let clients = entries.map { verification(of: $0, scope) }
@@ -207,7 +214,7 @@ extension NginxImporter {
             }
         }
         tls["certificates"] = .list(certificates)
-        let protocols = scope.entering(entries[0].server.block ?? []).last("ssl_protocols")?.arguments
+        let protocols = scope.entering(entries[0].server.block ?? []).lastDirective("ssl_protocols")?.arguments
         if protocols == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
         let rejects = entries.contains { entry in
             entry.server.block?.contains { $0.name == "ssl_reject_handshake" && $0.argument == "on" } ?? false
@@ -227,13 +234,13 @@ extension NginxImporter {
 
     /// The certificates of a server, each with its key.
     func certificates(in scope: NginxScope) -> [Setting] {
-        let keys = scope.all("ssl_certificate_key")
-        return scope.all("ssl_certificate").enumerated().map { index, certificate in
+        let keys = scope.allDirectives("ssl_certificate_key")
+        return scope.allDirectives("ssl_certificate").enumerated().map { index, certificate in
             let key = keys.indices.contains(index) ? keys[index].argument : certificate.argument
-            return ["certificate": .text(path(certificate.argument)), "key": .text(path(key))]
+            return ["certificate": .text(resolvePath(certificate.argument)), "key": .text(resolvePath(key))]
         }
     }
 
     /// Resolves a relative path against the first input file's directory.
-    func path(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : directory + path }
+    func resolvePath(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : directory + path }
 }

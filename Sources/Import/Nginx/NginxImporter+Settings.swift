@@ -7,17 +7,17 @@ extension NginxImporter {
     ///
     /// `pool`: The target pool, or nil if there are several.
     func settings(in scope: NginxScope, target: NginxTarget, pool: String?) -> Settings {
-        var settings = keys(of: .route, in: scope)
+        var settings = mappedSettings(of: .route, in: scope)
         site.addDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
-        if let wait = scope.last("proxy_read_timeout") ?? scope.last("grpc_read_timeout") {
-            let time = ValueConversion.seconds.value(wait.arguments)
+        if let wait = scope.lastDirective("proxy_read_timeout") ?? scope.lastDirective("grpc_read_timeout") {
+            let time = ValueConversion.seconds.convert(wait.arguments)
             settings["timeouts.idle"] = time
-            let headers = scope.all("proxy_set_header").map { $0.argument.lowercased() }
+            let headers = scope.allDirectives("proxy_set_header").map { $0.argument.lowercased() }
             if headers.contains("upgrade") { settings["timeouts.tunnel"] = time }
         }
         readRequestHeaders(&settings, in: scope, target: target)
-        settings.fill(from: responseHeaders(in: scope))
-        settings.fill(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
+        settings.addMissingEntries(from: responseHeaders(in: scope))
+        settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
         let mayRetry = site.pools.first { $0.name == pool }.map(mayHaveMultipleBackends) ?? true
         settings["retries"] = retries(in: scope, within: mayRetry ? settings["timeouts.response"] : nil)
         if let limit = rateLimit(in: scope) { settings["rate_limit"] = limit }
@@ -27,22 +27,22 @@ extension NginxImporter {
     }
 
     /// The Apus settings to which the directive table maps the directives in effect.
-    func keys(
-        of owner: DirectiveRule.Owner,
+    func mappedSettings(
+        of owner: DirectiveRule.TargetSection,
         in scope: NginxScope,
         table: (String) -> DirectiveRule? = NginxDirectiveTable.rule
     ) -> Settings {
         var settings = Settings()
         var seen: Set<String> = []
-        for directive in scope.levels.joined() where seen.insert(directive.name).inserted {
-            guard case .key(owner, let path, let conversion)? = table(directive.name),
-                let last = scope.last(directive.name)
+        for directive in scope.enclosingBlocks.joined() where seen.insert(directive.name).inserted {
+            guard case .mappedKey(owner, let path, let conversion)? = table(directive.name),
+                let last = scope.lastDirective(directive.name)
             else {
                 continue
             }
-            guard let value = conversion.value(last.arguments) else {
+            guard let value = conversion.convert(last.arguments) else {
                 if last.argument != "0" {
-                    remarks.add(.missing, last.text, at: last.position, "unsupported value")
+                    remarks.add(.notImported, last.text, at: last.position, "unsupported value")
                 }
                 continue
             }
@@ -57,7 +57,7 @@ extension NginxImporter {
     ///
     /// `time` is the response timeout, or nil if there is no other backend to try.
     private func retries(in scope: NginxScope, within time: Setting?) -> Setting? {
-        let directive = scope.last("proxy_next_upstream") ?? scope.last("grpc_next_upstream")
+        let directive = scope.lastDirective("proxy_next_upstream") ?? scope.lastDirective("grpc_next_upstream")
         let reasons = directive?.arguments ?? ["error", "timeout"]
         if reasons.first == "off" { return "off" }
         var settings = Settings()
@@ -65,33 +65,36 @@ extension NginxImporter {
         if !statuses.isEmpty {
             settings["on"] = .list(["connect_failure", "reset"] + statuses.map { .text($0) })
         }
-        if let tries = keys(of: .route, in: scope)["retries.attempts"] {
+        if let tries = mappedSettings(of: .route, in: scope)["retries.attempts"] {
             settings["attempts"] = tries
-            let limit = scope.last("proxy_next_upstream_tries") ?? scope.last("grpc_next_upstream_tries")
+            let limit =
+                scope.lastDirective("proxy_next_upstream_tries") ?? scope.lastDirective("grpc_next_upstream_tries")
             if let limit, Int(limit.argument) ?? 0 > ValueConversion.maxAttempts {
                 remarks.add(.changed, limit.text, at: limit.position, ValueConversion.attemptAdvice)
             }
         }
         // nginx treats a timeout as a failure and tries the next backend.
-        if reasons.contains("timeout") { settings["per_try_timeout"] = time.flatMap(Self.justBefore) }
+        if reasons.contains("timeout") { settings["per_try_timeout"] = time.flatMap(Self.slightlyShorterTimeout) }
         if reasons.contains("non_idempotent") { settings["non_idempotent"] = "true" }
         return settings.isEmpty ? nil : .mapping(settings)
     }
 
     /// A slightly shorter timeout, so that the retry starts before the response timeout fires.
-    private static func justBefore(_ time: Setting) -> Setting? {
-        guard let all = time.text.flatMap({ UnitConverter.duration($0, unit: 1) }) else { return nil }
+    private static func slightlyShorterTimeout(_ time: Setting) -> Setting? {
+        guard let all = time.text.flatMap({ UnitConverter.parseDuration($0, unit: 1) }) else { return nil }
         return UnitConverter.formatted(all - (all < 10_000 ? min(100, all / 2) : 1_000))
     }
 
     /// Translates `mirror`, using the pool that its location proxies to.
     private func mirror(in scope: NginxScope) -> Setting? {
-        guard let mirror = scope.last("mirror"), mirror.argument != "off" else { return nil }
-        let location = scope.levels.joined().last { $0.name == "location" && $0.arguments.last == mirror.argument }
+        guard let mirror = scope.lastDirective("mirror"), mirror.argument != "off" else { return nil }
+        let location = scope.enclosingBlocks.joined().last {
+            $0.name == "location" && $0.arguments.last == mirror.argument
+        }
         guard let pass = location?.block?.last(where: { $0.name == "proxy_pass" }),
             let target = NginxTarget(pass.argument, isGRPC: false), let pool = pool(for: target, in: scope)
         else {
-            remarks.add(.missing, mirror.text, at: mirror.position, "set mirror: {pool: NAME} for the route")
+            remarks.add(.notImported, mirror.text, at: mirror.position, "set mirror: {pool: NAME} for the route")
             return nil
         }
         return ["pool": .text(pool)]
@@ -101,21 +104,21 @@ extension NginxImporter {
 
     /// Translates `limit_req` into `rate_limit`, if present.
     func rateLimit(in scope: NginxScope) -> Setting? {
-        let limits = scope.isOn("limit_req_dry_run") ? [] : scope.all("limit_req")
+        let limits = scope.isOn("limit_req_dry_run") ? [] : scope.allDirectives("limit_req")
         guard let limit = limits.first else { return nil }
         for other in limits.dropFirst() {
-            remarks.add(.missing, other.text, at: other.position, "Apus supports only one rate_limit per route")
+            remarks.add(.notImported, other.text, at: other.position, "Apus supports only one rate_limit per route")
         }
         reportLimitStatus("limit_req_status", of: limit, in: scope)
         func value(_ key: String, of directive: NginxDirective) -> String? {
             directive.arguments.first { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) }
         }
         let zone = value("zone", of: limit)?.split(separator: ":").first
-        let zones = scope.levels.joined().filter { $0.name == "limit_req_zone" }
+        let zones = scope.enclosingBlocks.joined().filter { $0.name == "limit_req_zone" }
         guard let definition = zones.last(where: { value("zone", of: $0)?.split(separator: ":").first == zone }),
             let rate = value("rate", of: definition), let requests = Int(rate.prefix(while: \.isNumber))
         else {
-            remarks.add(.missing, limit.text, at: limit.position, "undefined zone; set rate_limit")
+            remarks.add(.notImported, limit.text, at: limit.position, "undefined zone; set rate_limit")
             return nil
         }
         var settings = Settings()
@@ -146,7 +149,7 @@ extension NginxImporter {
     ///
     /// The default in nginx is 503.
     func reportLimitStatus(_ name: String, of limit: NginxDirective, in scope: NginxScope) {
-        let status = scope.last(name)?.argument ?? "503"
+        let status = scope.lastDirective(name)?.argument ?? "503"
         guard status != "429" else { return }
         remarks.add(.changed, limit.text, at: limit.position, "requests over the limit get 429, not \(status)")
     }

@@ -8,14 +8,14 @@ extension NginxImporter {
         let block = server.block ?? []
         var scope = outer.entering(block)
         for name in block.filter({ $0.name == "server_name" }).flatMap(\.arguments) where name.hasPrefix("~") {
-            scope.define(groupsOf: "(?i)" + name.dropFirst(), in: "${host}")
+            scope.defineVariables(groupsOf: "(?i)" + name.dropFirst(), in: "${host}")
             if name.contains("(") { scope.groups = .text("${host}", "(?i)" + name.dropFirst()) }
         }
         let comments = reportDirectives(block)
         var steps = rewritePhase(block, in: &scope, location: nil)
         if !steps.isOver {
             // Locations that only serve error pages get no route, unless they are internal.
-            let pages = Set(scope.all("error_page").compactMap(\.arguments.last))
+            let pages = Set(scope.allDirectives("error_page").compactMap(\.arguments.last))
             let locations = NginxLocation.ordered(block).filter {
                 $0.kind != .exact || !pages.contains($0.text) || $0.isProxied || $0.isInternal
             }
@@ -31,12 +31,14 @@ extension NginxImporter {
                 steps.steps.append(.group(location.condition, self.steps(of: location, in: scope)))
             }
             if !locations.contains(where: { $0.isPrefix && $0.text == "/" }) {
-                let hasFiles = ["root", "index", "try_files"].contains { outer.entering(block).last($0) != nil }
+                let hasFiles = ["root", "index", "try_files"].contains {
+                    outer.entering(block).lastDirective($0) != nil
+                }
                 steps.steps +=
-                    hasFiles ? content(of: block, in: scope, location: nil) : [notFound(in: scope)]
+                    hasFiles ? contentSteps(of: block, in: scope, location: nil) : [notFoundStep(in: scope)]
             }
         }
-        return Self.commented(steps.steps, comments)
+        return Self.addingComments(steps.steps, comments)
     }
 
     /// The steps for the requests of a location.
@@ -47,7 +49,7 @@ extension NginxImporter {
         if location.kind == .regex {
             let pattern = Pattern(kind: .regexSearch, text: location.text, ignoresCase: location.ignoresCase)
             scope.groups = .path(pattern.regex)
-            scope.define(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.text, in: "${path}")
+            scope.defineVariables(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.text, in: "${path}")
         }
         let comments = reportDirectives(block)
         var steps = trailingSlashRedirects(NginxLocation.ordered(block), in: scope)
@@ -55,12 +57,12 @@ extension NginxImporter {
             steps.append(.group(inner.condition, self.steps(of: inner, in: scope)))
         }
         if location.isInternal {
-            return steps + [notFound(in: scope)]
+            return steps + [notFoundStep(in: scope)]
         }
         let rewriting = rewritePhase(block, in: &scope, location: location)
         steps += rewriting.steps
-        if !rewriting.isOver { steps += content(of: block, in: scope, location: location) }
-        return Self.commented(steps, comments)
+        if !rewriting.isOver { steps += contentSteps(of: block, in: scope, location: location) }
+        return Self.addingComments(steps, comments)
     }
 
     /// Steps for a directory path without its trailing slash, which an Apus prefix route also matches.
@@ -69,19 +71,19 @@ extension NginxImporter {
     private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [RoutingStep] {
         let path = MatchBuilder.withoutTrailingSlash(location.text)
         guard location.isPrefix, path != location.text, location.servesFiles, !location.isInternal,
-            let own = NginxDocumentRoot(scope.entering(location.directive.block ?? []), path: self.path)
+            let own = NginxDocumentRoot(scope.entering(location.directive.block ?? []), path: self.resolvePath)
         else { return [] }
         let condition = ConditionExpression.condition(.path, [.exact(path)])
         guard let other = scope.location(for: path) else {
-            return own.prefix == nil ? [] : [.group(condition, [notFound(in: scope)])]
+            return own.prefix == nil ? [] : [.group(condition, [notFoundStep(in: scope)])]
         }
-        let others = NginxDocumentRoot(scope.entering(other.directive.block ?? []), path: self.path)
+        let others = NginxDocumentRoot(scope.entering(other.directive.block ?? []), path: self.resolvePath)
         if other.kind == .exact || own.prefix == nil && other.servesFiles && others?.path == own.path { return [] }
         return [.group(condition, steps(of: other, in: scope))]
     }
 
     /// A step that responds with 404.
-    func notFound(in scope: NginxScope) -> RoutingStep {
+    func notFoundStep(in scope: NginxScope) -> RoutingStep {
         var route = ImportedRoute.status(404)
         route.settings = responseHeaders(in: scope, status: 404)
         route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
@@ -114,14 +116,14 @@ extension NginxImporter {
     }
 
     /// Puts comments above the first route.
-    static func commented(_ steps: [RoutingStep], _ comments: [String]) -> [RoutingStep] {
+    static func addingComments(_ steps: [RoutingStep], _ comments: [String]) -> [RoutingStep] {
         guard let first = steps.first, !comments.isEmpty else { return steps }
         switch first {
         case .route(let when, var route):
             route.comments = comments + route.comments
             return [.route(when, route)] + steps.dropFirst()
         case .group(let when, let inner):
-            return [.group(when, commented(inner, comments))] + steps.dropFirst()
+            return [.group(when, addingComments(inner, comments))] + steps.dropFirst()
         }
     }
 
@@ -136,17 +138,17 @@ extension NginxImporter {
         // nginx skips these directives for methods that the block's `limit_except` does not list.
         if let limit = block.last(where: { $0.name == "limit_except" }) {
             let named = rewritePhase(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
-            return ([.group(limit.methods, named.steps)], false)
+            return ([.group(limit.methodCondition, named.steps)], false)
         }
         var steps: [RoutingStep] = []
         for (index, directive) in block.enumerated() {
             switch directive.name {
             case "set": scope.set(directive)
             case "return": return (steps + [.route(.constant(true), returnRoute(directive, in: scope, location))], true)
-            case "rewrite": steps += rewritten(directive, in: scope, location: location)
+            case "rewrite": steps += rewriteSteps(directive, in: scope, location: location)
             case "if":
                 let rest = block[(index + 1)...].filter { ["rewrite", "return", "break"].contains($0.name) }
-                steps += conditional(directive, before: rest, in: &scope, location: location)
+                steps += ifBlockSteps(directive, before: rest, in: &scope, location: location)
             case "break": return (steps, false)
             default: break
             }
@@ -169,7 +171,9 @@ extension NginxImporter {
         case 444:
             route = .status(
                 403,
-                comments: [remarks.add(.changed, directive.text, at: directive.position, "Apus responds with 403 instead")]
+                comments: [
+                    remarks.add(.changed, directive.text, at: directive.position, "Apus responds with 403 instead")
+                ]
             )
         case let status:
             route = .status(max(status, 200))
@@ -185,10 +189,10 @@ extension NginxImporter {
         }
         guard var route else {
             let advice = "unsupported variable"
-            return .unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
+            return .notImplemented(remarks.add(.returns501, directive.text, at: directive.position, advice))
         }
         route.settings = responseHeaders(in: scope, status: status ?? 302)
-        if case .path(let expression)? = scope.groups { route.captures.groups = expression }
+        if case .path(let expression)? = scope.groups { route.captures.captureRegex = expression }
         if route.deniesRequests, route.target["respond.body"] == nil {
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
         }
@@ -202,10 +206,10 @@ extension NginxImporter {
     }
 
     private func contentType(in scope: NginxScope, _ location: NginxLocation?) -> Setting? {
-        let own = scope.all("add_header").last { $0.argument.lowercased() == "content-type" }
+        let own = scope.allDirectives("add_header").last { $0.argument.lowercased() == "content-type" }
         let type =
             own?.arguments.dropFirst().first ?? location.flatMap { mediaType(of: $0, in: scope) }
-            ?? scope.last("default_type")?.argument
+            ?? scope.lastDirective("default_type")?.argument
         return .text(type ?? "text/plain")
     }
 }

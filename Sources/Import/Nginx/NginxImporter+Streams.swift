@@ -6,50 +6,52 @@ extension NginxImporter {
     /// Reads a `stream`.
     func readStreams(_ block: [NginxDirective]) {
         site.comments += reportDirectives(block)
-        var scope = NginxScope(levels: [block], generatedMaps: generatedMaps)
-        scope.define(block)
-        let upstreams = upstreams
+        var scope = NginxScope(enclosingBlocks: [block], generatedMaps: generatedMaps)
+        scope.defineVariables(block)
+        let upstreams = poolNamesByUpstream
         for upstream in block where upstream.name == "upstream" { readUpstream(upstream, scope) }
         for server in block where server.name == "server" {
             let comments = reportDirectives(server.block ?? [])
             let inner = scope.entering(server.block ?? [])
-            for listen in Self.listens(server) { readStream(listen, in: inner, comments) }
+            for listen in Self.listenDirectives(server) { readStream(listen, in: inner, comments) }
         }
-        self.upstreams = upstreams
+        self.poolNamesByUpstream = upstreams
     }
 
     private func readStream(_ listen: NginxListen, in scope: NginxScope, _ comments: [String]) {
         let kind = listen.isUDP ? ImportedConfig.Kind.udp : .tcp
         let name = listen.port.map { "\(kind.rawValue)-\($0)" } ?? "unix"
         var listener = ImportedConfig.Listener(
-            name: NameSanitizer.unique(name, taken: site.listeners.map(\.name)),
+            name: NameSanitizer.uniqueName(name, taken: site.listeners.map(\.name)),
             kind: kind,
             address: listen.address,
             comments: comments
         )
         listener.acceptsIPv4 = listen.acceptsIPv4
-        listener.settings["timeouts.idle"] = scope.last("proxy_timeout").flatMap {
-            ValueConversion.seconds.value($0.arguments)
+        listener.settings["timeouts.idle"] = scope.lastDirective("proxy_timeout").flatMap {
+            ValueConversion.seconds.convert($0.arguments)
         }
-        if kind == .udp, let responses = scope.last("proxy_responses") {
+        if kind == .udp, let responses = scope.lastDirective("proxy_responses") {
             listener.settings["sessions.responses"] = .text(responses.argument)
         }
         listener.settings["client_limit"] = clientLimit(in: scope, of: kind == .udp ? "sessions" : "connections")
         if listen.isSecure { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
         if listen.usesProxyProtocol {
-            let networks = scope.all("set_real_ip_from").map { Setting.text(CIDRNotation.normalized($0.argument)) }
+            let networks = scope.allDirectives("set_real_ip_from").map {
+                Setting.text(CIDRNotation.normalized($0.argument))
+            }
             listener.settings["accept_proxy"] = .list(
                 networks.isEmpty ? ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] : networks
             )
         }
         var steps = denySteps(in: scope)
-        for directive in scope.levels.last ?? [] where directive.name == "proxy_pass" {
+        for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
             steps += scope.possibleValues(directive.argument).map { possible in
                 var target = NginxTarget("tcp://" + possible.text, isGRPC: false)
                 target?.isSecure = scope.isOn("proxy_ssl")
                 guard let target, let pool = pool(for: target, in: scope) else {
                     remarks.add(
-                        .missing,
+                        .notImported,
                         directive.text,
                         at: directive.position,
                         "list the backends in pools and add a route for each pool"
@@ -58,10 +60,10 @@ extension NginxImporter {
                 }
                 // These settings apply only to HTTP.
                 for key in ["request_buffering", "abort_on_close"] {
-                    site.pools[site.pool(named: pool)].settings[key] = nil
+                    site.pools[site.findOrAddPool(named: pool)].settings[key] = nil
                 }
                 if scope.isOn("proxy_protocol"), kind == .tcp {
-                    site.pools[site.pool(named: pool)].settings["send_proxy"] = "v1"
+                    site.pools[site.findOrAddPool(named: pool)].settings["send_proxy"] = "v1"
                 }
                 return .route(possible.when, .pool(pool))
             }

@@ -6,12 +6,12 @@ extension NginxImporter {
     /// Translates `types` and `default_type` into types by extension, plus response rules for other files.
     func mediaTypes(in scope: NginxScope) -> (byEnding: Settings, rules: [Setting]) {
         var byEnding = Settings()
-        let tables = scope.all("types")
+        let tables = scope.allDirectives("types")
         for entry in tables.flatMap({ $0.block ?? [] }) {
             for ending in entry.arguments { byEnding[[ending]] = .text(entry.name) }
         }
         let standard = "application/octet-stream"
-        let otherwise = scope.last("default_type")?.argument
+        let otherwise = scope.lastDirective("default_type")?.argument
         // A `types` block replaces the standard types, unless mime.types is also included.
         guard !tables.isEmpty, tables.allSatisfy({ $0.block != nil }) else {
             guard let otherwise, otherwise != standard else { return (byEnding, []) }
@@ -42,7 +42,7 @@ extension NginxImporter {
         else { return nil }
         let ending = location.text[dot...].dropFirst().lowercased()
         if let type = mediaTypes(in: scope).byEnding[[ending]]?.text { return type }
-        let hasUsual = scope.all("types").contains { $0.block == nil }
+        let hasUsual = scope.allDirectives("types").contains { $0.block == nil }
         return hasUsual || ending == "html" ? Self.textTypes[ending] : nil
     }
 
@@ -50,7 +50,7 @@ extension NginxImporter {
     ///
     /// Returns nil for other variables.
     func expiryByType(_ expires: NginxDirective, in scope: NginxScope) -> [Setting]? {
-        let map = scope.levels.joined().last { $0.name == "map" && $0.arguments.last == expires.argument }
+        let map = scope.enclosingBlocks.joined().last { $0.name == "map" && $0.arguments.last == expires.argument }
         guard let map, map.argument == "$sent_http_content_type" else { return nil }
         let entries = (map.block ?? []).filter { !["hostnames", "volatile"].contains($0.name) }
         let patterns = entries.filter { $0.name != "default" }.map { entry in

@@ -7,11 +7,11 @@ final class NginxImporter {
     /// The configuration imported so far.
     var site = ImportedConfig()
     /// Pool names by upstream name.
-    var upstreams: [String: String] = [:]
+    var poolNamesByUpstream: [String: String] = [:]
     /// Maps generated for templates and conditions.
     let generatedMaps = GeneratedMaps()
     /// Pools by the host and the protocol that a `proxy_pass` or the like names.
-    var targets: [String: String] = [:]
+    var poolNamesByTarget: [String: String] = [:]
     /// The identities of files that the user named; an `include` of these is skipped.
     private var inputFiles: Set<String> = []
     /// The depth of the internal redirects that are being followed.
@@ -21,7 +21,7 @@ final class NginxImporter {
     /// The limit in nginx is ten.
     static let maxRedirectDepth = 4
     /// The number of files included so far.
-    private var includedCount = 0
+    private var includedFileCount = 0
     /// The base directory for relative paths.
     var directory = ""
 
@@ -30,30 +30,30 @@ final class NginxImporter {
         self.remarks = remarks
     }
 
-    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
+    func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         var main: [NginxDirective] = []
         directory = Self.directory(of: files.first?.name ?? "")
         for file in files { inputFiles.insert(environment.identity(of: file.name)) }
-        for file in files { main += try expanded(try NginxParser.directives(of: file.text, file: file.name)) }
+        for file in files { main += try expandingIncludes(try NginxParser.directives(of: file.text, file: file.name)) }
         let outside: Set = ["http", "events", "stream", "mail"]
         let http =
             main.filter { $0.name == "http" }.flatMap { $0.block ?? [] }
             + Self.wrappedInServer(main.filter { !outside.contains($0.name) })
         site.comments += reportDirectives(http)
         for event in main where event.name == "events" { site.comments += reportDirectives(event.block ?? []) }
-        var scope = NginxScope(levels: [http], generatedMaps: generatedMaps)
-        scope.define(http)
+        var scope = NginxScope(enclosingBlocks: [http], generatedMaps: generatedMaps)
+        scope.defineVariables(http)
         readGlobalSettings(scope)
         for directive in http where directive.name == "upstream" { readUpstream(directive, scope) }
         readServers(http.filter { $0.name == "server" }, scope)
-        let maps = scope.tables.map { (NginxMaps.name(of: $0.key), $0.value) }
-        site.add(maps: generatedMaps.all.merging(maps) { first, _ in first })
+        let maps = scope.mapsByVariable.map { (NginxMaps.name(of: $0.key), $0.value) }
+        site.add(maps: generatedMaps.mapsByName.merging(maps) { first, _ in first })
         for stream in main where stream.name == "stream" { readStreams(stream.block ?? []) }
         readResolver(main)
         noteDifferences(http)
         for mail in main where mail.name == "mail" {
             site.comments.append(
-                remarks.add(.missing, "mail", at: mail.position, "add a listener with protocol: tcp for each port")
+                remarks.add(.notImported, "mail", at: mail.position, "add a listener with protocol: tcp for each port")
             )
         }
         return site
@@ -76,14 +76,14 @@ final class NginxImporter {
     // MARK: Included files
 
     /// Replaces each `include` with the contents of its files.
-    private func expanded(_ directives: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
+    private func expandingIncludes(_ directives: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
         var expanded: [NginxDirective] = []
         for var directive in directives {
             if directive.name == "include" {
-                expanded += try self.included(directive)
+                expanded += try self.readInclude(directive)
                 continue
             }
-            if let block = directive.block { directive.block = try self.expanded(block) }
+            if let block = directive.block { directive.block = try self.expandingIncludes(block) }
             expanded.append(directive)
         }
         return expanded
@@ -94,7 +94,7 @@ final class NginxImporter {
         "mime.types", "fastcgi_params", "fastcgi.conf", "uwsgi_params", "scgi_params",
     ]
 
-    private func included(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
+    private func readInclude(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
         let name = include.argument.split(separator: "/").last.map(String.init) ?? ""
         if Self.ignoredIncludes.contains(name) {
             remarks.add(.unneeded, include.text, at: include.position, "backends set their own content types")
@@ -109,9 +109,9 @@ final class NginxImporter {
             let identity = environment.identity(of: path)
             // A snippet may be included many times. Skip only files given on the command line.
             guard !inputFiles.contains(identity) else { continue }
-            guard includedCount < 10_000, !includeStack.contains(identity) else {
+            guard includedFileCount < 10_000, !includeStack.contains(identity) else {
                 remarks.add(
-                    .missing,
+                    .notImported,
                     include.text,
                     at: include.position,
                     includeStack.contains(identity)
@@ -119,14 +119,16 @@ final class NginxImporter {
                 )
                 continue
             }
-            includedCount += 1
+            includedFileCount += 1
             includeStack.append(identity)
             defer { includeStack.removeLast() }
-            directives += try expanded(try NginxParser.directives(of: YAMLDocument.text(of: bytes), file: path))
+            directives += try expandingIncludes(
+                try NginxParser.directives(of: YAMLDocument.text(of: bytes), file: path)
+            )
         }
         if !isFound, !include.argument.contains("*") {
             remarks.add(
-                .missing,
+                .notImported,
                 include.text,
                 at: include.position,
                 "file not found; pass it as an additional argument"

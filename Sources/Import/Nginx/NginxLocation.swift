@@ -57,7 +57,7 @@ struct NginxLocation {
     /// Whether clients can obtain the location's files, possibly by another path: they are not executed or denied.
     var exposesFiles: Bool {
         !(directive.block ?? []).contains { directive in
-            NginxImporter.handlers.contains(directive.name)
+            NginxImporter.handlerDirectives.contains(directive.name)
                 || ["return", "rewrite", "deny"].contains(directive.name) && !directive.isRedirect
                     && directive.arguments.last != "break"
         }

@@ -3,32 +3,32 @@ import ApusConfiguration
 /// Translates `map` and `geo` blocks into Apus maps.
 enum NginxMaps {
     /// Parameters of `map` and `geo` that need no translation.
-    private static let flags: Set = ["hostnames", "volatile", "proxy", "proxy_recursive", "delete"]
+    private static let ignoredParameters: Set = ["hostnames", "volatile", "proxy", "proxy_recursive", "delete"]
 
     /// All translatable maps, by variable name.
     ///
     /// A map is translated after its dependencies, which excludes cycles.
-    static func all(in block: [NginxDirective], _ scope: NginxScope) -> [String: Settings] {
+    static func translateAll(in block: [NginxDirective], _ scope: NginxScope) -> [String: Settings] {
         var scope = scope
         var open = block.filter { ["map", "geo"].contains($0.name) && $0.block != nil && !$0.arguments.isEmpty }
         while true {
             let count = open.count
             open.removeAll { directive in
-                let settings = directive.name == "map" ? map(directive, scope) : geo(directive, scope)
+                let settings = directive.name == "map" ? translateMap(directive, scope) : translateGeo(directive, scope)
                 guard let settings, let variable = directive.arguments.last else { return false }
                 scope.add(table: settings, for: String(variable.drop { $0 == "$" }))
                 return true
             }
-            if open.count == count { return scope.tables }
+            if open.count == count { return scope.mapsByVariable }
         }
     }
 
     /// The name of the map for a variable.
-    static func name(of variable: String) -> String { NameSanitizer.name(variable) }
+    static func name(of variable: String) -> String { NameSanitizer.sanitize(variable) }
 
-    private static func map(_ map: NginxDirective, _ scope: NginxScope) -> Settings? {
+    private static func translateMap(_ map: NginxDirective, _ scope: NginxScope) -> Settings? {
         guard map.arguments.count == 2, let key = key(map, scope) else { return nil }
-        let entries = (map.block ?? []).filter { !flags.contains($0.name) || !$0.arguments.isEmpty }
+        let entries = (map.block ?? []).filter { !ignoredParameters.contains($0.name) || !$0.arguments.isEmpty }
         let hasHosts = map.block?.contains { $0.name == "hostnames" && $0.arguments.isEmpty } ?? false
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
         var text = NginxTemplate(scope: scope)
@@ -51,7 +51,7 @@ enum NginxMaps {
         // nginx matches map keys case-insensitively, except for regexes.
         let keys = settings["exact"]?.settings.entries.map(\.key) ?? []
         if keys.contains(where: { $0.contains(where: \.isLetter) }) { settings["ignore_case"] = "true" }
-        return settings.entries.count > 1 ? withTable(settings) : nil
+        return settings.entries.count > 1 ? addingCatchAllEntry(settings) : nil
     }
 
     /// The map's source as an Apus template, or nil if it is unsupported.
@@ -73,11 +73,11 @@ enum NginxMaps {
         return name.hasPrefix(".") ? [String(name.dropFirst()), "*" + name] : [name]
     }
 
-    private static func geo(_ geo: NginxDirective, _ scope: NginxScope) -> Settings? {
+    private static func translateGeo(_ geo: NginxDirective, _ scope: NginxScope) -> Settings? {
         let source = geo.arguments.count == 2 ? geo.argument : "$remote_addr"
         guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else { return nil }
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
-        for entry in geo.block ?? [] where !flags.contains(entry.name) {
+        for entry in geo.block ?? [] where !ignoredParameters.contains(entry.name) {
             guard entry.arguments.count == 1, !entry.argument.contains("$") else { return nil }
             if entry.name == "default" {
                 settings["default"] = .text(entry.argument)
@@ -85,11 +85,11 @@ enum NginxMaps {
                 settings[["networks", CIDRNotation.normalized(entry.name)]] = .text(entry.argument)
             }
         }
-        return withTable(settings)
+        return addingCatchAllEntry(settings)
     }
 
     /// Adds a catch-all entry to a map that has only a default, because Apus requires a table.
-    private static func withTable(_ settings: Settings) -> Settings {
+    private static func addingCatchAllEntry(_ settings: Settings) -> Settings {
         var settings = settings
         if ["exact", "hosts", "networks", "regex"].allSatisfy({ settings[$0] == nil }) {
             settings["regex"] = ["^": settings["default"] ?? ""]

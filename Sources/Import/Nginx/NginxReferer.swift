@@ -5,8 +5,8 @@ enum NginxReferer {
     /// The condition that the Referer header is valid.
     static func isValid(in scope: NginxScope) -> ConditionExpression {
         let header = Condition.Subject.header("referer")
-        let words = scope.all("valid_referers").flatMap(\.arguments)
-        let servers = scope.all("server_name").flatMap(\.arguments)
+        let words = scope.allDirectives("valid_referers").flatMap(\.arguments)
+        let servers = scope.allDirectives("server_name").flatMap(\.arguments)
         return .any(
             words.flatMap { word -> [ConditionExpression] in
                 switch word {

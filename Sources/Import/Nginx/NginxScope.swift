@@ -3,17 +3,17 @@ import ApusConfiguration
 /// The context of an nginx block: its directives, those of enclosing blocks, and variables.
 struct NginxScope {
     /// The enclosing blocks, outermost first.
-    private(set) var levels: [[NginxDirective]]
+    private(set) var enclosingBlocks: [[NginxDirective]]
     /// The possible values of user-defined variables.
     private(set) var variables: [String: [PossibleValue]] = [:]
     /// The Apus maps for `map` and `geo` blocks, by variable name.
-    private(set) var tables: [String: Settings] = [:]
+    private(set) var mapsByVariable: [String: Settings] = [:]
     /// The source of `$1` and so on, or nil if there are no captures.
     var groups: CaptureGroups?
     /// Maps generated for templates.
     let generatedMaps: GeneratedMaps
     /// The names of generated maps, by the variable that they compute.
-    private var aliases: [String: String] = [:]
+    private var generatedMapNames: [String: String] = [:]
 
     /// A possible value of a variable.
     ///
@@ -31,42 +31,42 @@ struct NginxScope {
         case text(String, String)
 
         /// The name of a generated map that yields a capture group.
-        func map(of number: String, in generatedMaps: GeneratedMaps) -> String {
+        func mapName(of number: String, in generatedMaps: GeneratedMaps) -> String {
             let (key, expression) =
                 switch self {
                 case .path(let expression): ("${path}", expression)
                 case .text(let key, let expression): (key, expression)
                 }
-            return generatedMaps.name(of: key, matching: expression, "${\(number)}", as: "group-\(number)")
+            return generatedMaps.registerMap(of: key, matching: expression, "${\(number)}", as: "group-\(number)")
         }
     }
 
     /// Variables with more possible values than this are not expanded.
     private static let limit = 64
 
-    init(levels: [[NginxDirective]], generatedMaps: GeneratedMaps = GeneratedMaps()) {
-        self.levels = levels
+    init(enclosingBlocks: [[NginxDirective]], generatedMaps: GeneratedMaps = GeneratedMaps()) {
+        self.enclosingBlocks = enclosingBlocks
         self.generatedMaps = generatedMaps
     }
 
     /// The scope of a block inside this one.
     func entering(_ block: [NginxDirective]) -> Self {
         var inner = self
-        inner.levels.append(block)
+        inner.enclosingBlocks.append(block)
         return inner
     }
 
     /// The scope of the server around this one.
-    var server: Self {
+    var serverScope: Self {
         var outer = self
-        outer.levels = Array(levels.prefix(2))
+        outer.enclosingBlocks = Array(enclosingBlocks.prefix(2))
         return outer
     }
 
     /// The location that handles an internal redirect to a path, such as an index page.
     func location(for path: String) -> NginxLocation? {
         var found: NginxLocation?
-        var block = levels.count > 1 ? levels[1] : []
+        var block = enclosingBlocks.count > 1 ? enclosingBlocks[1] : []
         while let next = NginxLocation.ordered(block).first(where: { $0.accepts(path) }) {
             found = next
             block = next.directive.block ?? []
@@ -79,15 +79,15 @@ struct NginxScope {
     /// Other input is returned unchanged.
     func page(named text: String) -> String {
         guard text.hasPrefix("@") else { return text }
-        let block = levels.joined().last { $0.name == "location" && $0.argument == text }?.block ?? []
+        let block = enclosingBlocks.joined().last { $0.name == "location" && $0.argument == text }?.block ?? []
         guard block.count == 1, block[0].name == "rewrite", block[0].arguments.count > 1 else { return text }
         let target = block[0].arguments[1]
         return target.hasPrefix("/") && !target.contains("$") ? target : text
     }
 
     /// All directives with this name in the innermost block that has any.
-    func all(_ name: String) -> [NginxDirective] {
-        for level in levels.reversed() {
+    func allDirectives(_ name: String) -> [NginxDirective] {
+        for level in enclosingBlocks.reversed() {
             let found = level.filter { $0.name == name }
             if !found.isEmpty { return found }
         }
@@ -95,16 +95,18 @@ struct NginxScope {
     }
 
     /// The last directive of a name in the innermost block that has any.
-    func last(_ name: String) -> NginxDirective? { all(name).last }
+    func lastDirective(_ name: String) -> NginxDirective? { allDirectives(name).last }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
-    var tryFiles: NginxDirective? { levels.last?.last { $0.name == "try_files" } }
+    var tryFiles: NginxDirective? { enclosingBlocks.last?.last { $0.name == "try_files" } }
 
     /// The `limit_except` of the innermost block, which inner blocks do not inherit.
-    var limit: NginxDirective? { levels.last?.last { $0.name == "limit_except" } }
+    var limit: NginxDirective? { enclosingBlocks.last?.last { $0.name == "limit_except" } }
 
     /// Whether an on/off directive is on.
-    func isOn(_ name: String, otherwise: Bool = false) -> Bool { last(name).map { $0.argument != "off" } ?? otherwise }
+    func isOn(_ name: String, otherwise: Bool = false) -> Bool {
+        lastDirective(name).map { $0.argument != "off" } ?? otherwise
+    }
 
     // MARK: Variables
 
@@ -128,8 +130,8 @@ struct NginxScope {
         guard let groups else { return text }
         let numbers = Set(text.matches(of: #/\$\{?(\d)\}?/#).map { String($0.output.1) })
         return numbers.sorted().reduce(text) { text, number in
-            let variable = "group_\(aliases.count)"
-            aliases[variable] = groups.map(of: number, in: generatedMaps)
+            let variable = "group_\(generatedMapNames.count)"
+            generatedMapNames[variable] = groups.mapName(of: number, in: generatedMaps)
             return text.replacing("${\(number)}", with: "${\(variable)}").replacing(
                 "$\(number)",
                 with: "${\(variable)}"
@@ -138,10 +140,10 @@ struct NginxScope {
     }
 
     /// Defines a variable for each named group of a regex that is matched against the template `key`.
-    mutating func define(groupsOf expression: String, in key: String) {
+    mutating func defineVariables(groupsOf expression: String, in key: String) {
         for group in RegexCaptureGroups.names(in: expression) {
             variables[group.name] = nil
-            aliases[group.name] = generatedMaps.name(
+            generatedMapNames[group.name] = generatedMaps.registerMap(
                 of: key,
                 matching: expression,
                 "${\(group.number)}",
@@ -151,19 +153,20 @@ struct NginxScope {
     }
 
     /// The name of the Apus map that computes a variable, if any.
-    func map(of variable: String) -> String? {
-        aliases[variable] ?? (tables[variable] == nil ? nil : NginxMaps.name(of: variable))
+    func mapName(of variable: String) -> String? {
+        generatedMapNames[variable] ?? (mapsByVariable[variable] == nil ? nil : NginxMaps.name(of: variable))
     }
 
     /// Registers the Apus map for a variable.
-    mutating func add(table: Settings, for variable: String) { tables[variable] = table }
+    mutating func add(table: Settings, for variable: String) { mapsByVariable[variable] = table }
 
     /// Adds the variables that a block defines by `map` and `geo`.
-    mutating func define(_ block: [NginxDirective]) {
+    mutating func defineVariables(_ block: [NginxDirective]) {
         defer {
-            tables = NginxMaps.all(in: block, self)
+            mapsByVariable = NginxMaps.translateAll(in: block, self)
             // Captures are unknown at import time, so such a map is evaluated at run time.
-            for name in tables.keys where variables[name]?.contains(where: { $0.text.contains(#/\$\d/#) }) ?? false {
+            for name in mapsByVariable.keys
+            where variables[name]?.contains(where: { $0.text.contains(#/\$\d/#) }) ?? false {
                 variables[name] = nil
             }
         }
@@ -215,7 +218,7 @@ struct NginxScope {
     func possibleValues(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [PossibleValue] {
         func isFollowed(_ name: String) -> Bool {
             guard let values = variables[name] else { return false }
-            return !keepsTables || map(of: name) == nil || values.count == 1
+            return !keepsTables || mapName(of: name) == nil || values.count == 1
         }
         guard let use = NginxVariable.first(in: text, where: isFollowed), let known = variables[use.name]
         else {

@@ -9,14 +9,14 @@ struct NginxTemplate {
     init(scope: NginxScope) { self.scope = scope }
 
     /// The nginx variables that have an equivalent in route templates.
-    private static let names = [
+    private static let routeVariableNames = [
         "remote_addr": "client_ip", "binary_remote_addr": "client_ip", "realip_remote_addr": "client_ip",
         "proxy_add_x_forwarded_for": "client_ip", "remote_port": "client_port", "scheme": "scheme", "host": "host",
         "http_host": "host", "server_port": "port", "uri": "path", "document_uri": "path", "args": "query",
         "query_string": "query", "request_id": "request_id", "ssl_client_s_dn": "certificate_subject",
     ]
     /// Further variables that Apus only has in the access log.
-    private static let logNames = [
+    private static let logVariableNames = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
         "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
         "body_bytes_sent": "bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
@@ -27,7 +27,7 @@ struct NginxTemplate {
         "remote_user": "user",
     ]
     /// Variables that are always empty or unknown in Apus.
-    private static let empty: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
+    private static let emptyVariables: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
 
     /// Converts nginx variables to Apus variables.
     ///
@@ -54,16 +54,16 @@ struct NginxTemplate {
     }
 
     private func value(of variable: String, isForLog: Bool) -> String? {
-        if isForLog, let name = Self.logNames[variable] { return "${\(name)}" }
-        if isForLog, Self.empty.contains(variable) { return "-" }
-        if let name = Self.names[variable] { return "${\(name)}" }
-        if variable == "server_name" { return scope.last("server_name")?.argument }
-        if let map = scope.map(of: variable) { return "${map:\(map)}" }
-        if variable.count == 1, variable.first?.isNumber ?? false { return group(variable) }
+        if isForLog, let name = Self.logVariableNames[variable] { return "${\(name)}" }
+        if isForLog, Self.emptyVariables.contains(variable) { return "-" }
+        if let name = Self.routeVariableNames[variable] { return "${\(name)}" }
+        if variable == "server_name" { return scope.lastDirective("server_name")?.argument }
+        if let map = scope.mapName(of: variable) { return "${map:\(map)}" }
+        if variable.count == 1, variable.first?.isNumber ?? false { return captureGroupTemplate(variable) }
         if variable == "request_uri" { return "${path}\(derivedVariable("is_args") ?? "")${query}" }
         if let generatedMaps = derivedVariable(variable) { return generatedMaps }
         // A header from the auth response is copied to the request under the same name.
-        if let set = scope.all("auth_request_set").last(where: { $0.argument == "$\(variable)" }),
+        if let set = scope.allDirectives("auth_request_set").last(where: { $0.argument == "$\(variable)" }),
             let header = Self.authResponseHeader(set)
         {
             return "${header:\(header)}"
@@ -77,11 +77,11 @@ struct NginxTemplate {
     }
 
     /// A template for a capture group, or nil if there is no regex match in scope.
-    private func group(_ number: String) -> String? {
+    private func captureGroupTemplate(_ number: String) -> String? {
         if hasLocalCaptures { return "${\(number)}" }
         guard let groups = scope.groups else { return nil }
         if case .path = groups { return "${\(number)}" }
-        return "${map:\(groups.map(of: number, in: scope.generatedMaps))}"
+        return "${map:\(groups.mapName(of: number, in: scope.generatedMaps))}"
     }
 
     /// Generates a map that derives the variable from another one.
@@ -89,8 +89,8 @@ struct NginxTemplate {
         let generatedMaps = scope.generatedMaps
         let name: String? =
             switch variable {
-            case "is_args": generatedMaps.name(of: "${query}", matching: ".", "?", as: "is-args")
-            case "https": generatedMaps.name(of: "${scheme}", matching: "^https$", "on", as: "https")
+            case "is_args": generatedMaps.registerMap(of: "${query}", matching: ".", "?", as: "is-args")
+            case "https": generatedMaps.registerMap(of: "${scheme}", matching: "^https$", "on", as: "https")
             case "ssl_client_verify": generatedMaps.clientVerifyMap
             default: nil
             }
@@ -111,13 +111,13 @@ struct NginxTemplate {
     func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
         guard let target = scope.singleValue(target, keepsTables: true) else { return nil }
         // The map's value may be a complete URL, so the target cannot be split into components.
-        if let first = NginxVariable.first(in: target, where: { scope.map(of: $0) != nil }),
+        if let first = NginxVariable.first(in: target, where: { scope.mapName(of: $0) != nil }),
             first.range.lowerBound == target.startIndex
         {
             return literalRedirect(target, status)
         }
         var settings = Settings()
-        let (scheme, host, port, written) = Self.parts(of: target)
+        let (scheme, host, port, written) = Self.urlComponents(of: target)
         if let scheme, scheme != "$scheme" { settings["scheme"] = .text(scheme) }
         if let host, !["$host", "$http_host"].contains(host) {
             guard let host = template(host) else { return nil }
@@ -156,7 +156,9 @@ struct NginxTemplate {
     }
 
     /// Splits a URL or path into components, each of which may contain variables.
-    private static func parts(of target: String) -> (scheme: String?, host: String?, port: String?, path: String) {
+    private static func urlComponents(of target: String) -> (
+        scheme: String?, host: String?, port: String?, path: String
+    ) {
         let target = target.replacing("${request_uri}", with: "$request_uri")
         guard let sign = target.firstRange(of: "://"),
             ["http", "https", "$scheme"].contains(String(target[..<sign.lowerBound]))

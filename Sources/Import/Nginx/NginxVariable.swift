@@ -44,12 +44,12 @@ enum NginxVariable {
         else { return mapCondition(source, wanted, in: scope, isMapKey: isMapKey) }
         if scope.variables[name] != nil {
             guard depth < 4 else { return .unknown(source) }
-            return folded(scope.possibleValues(source)) {
+            return firstMatchCondition(scope.possibleValues(source)) {
                 condition($0, wanted, in: scope, isMapKey: isMapKey, depth: depth + 1)
             }
         }
         // The map is too large to expand into a condition per key.
-        if let map = scope.map(of: name).map({ Condition.Subject.map($0) }) {
+        if let map = scope.mapName(of: name).map({ Condition.Subject.map($0) }) {
             if wanted.isEmpty { return .not(.condition(map, [.anything])) }
             return .condition(map, [pattern(wanted, isHost: false)])
         }
@@ -94,7 +94,7 @@ enum NginxVariable {
         let ignoresCase = pattern.ignoresCase || isMapKey && !isRegex
         // Map regexes are unanchored, as in nginx.
         let expression = (ignoresCase ? "(?i)" : "") + (isRegex ? pattern.text : "^\(pattern.text)$")
-        let name = scope.generatedMaps.name(
+        let name = scope.generatedMaps.registerMap(
             of: key,
             matching: expression,
             "1",
@@ -104,7 +104,7 @@ enum NginxVariable {
     }
 
     /// The condition that the first applicable value satisfies the predicate.
-    static func folded(_ values: [NginxScope.PossibleValue], _ predicate: (String) -> ConditionExpression)
+    static func firstMatchCondition(_ values: [NginxScope.PossibleValue], _ predicate: (String) -> ConditionExpression)
         -> ConditionExpression
     {
         values.reversed().reduce(.constant(false)) { rest, value in

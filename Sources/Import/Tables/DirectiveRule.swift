@@ -6,7 +6,7 @@ import ApusConfiguration
 /// gains a feature, its directives move from `notImported` or `denied` to `mappedKey`.
 enum DirectiveRule: Sendable {
     /// The value maps directly to an Apus key.
-    case key(Owner, String, ValueConversion)
+    case mappedKey(TargetSection, String, ValueConversion)
     /// Dedicated code imports the directive, as for `server` and `proxy_pass`.
     case handled
     /// The directive has no effect on clients or backends, for the given reason.
@@ -16,15 +16,15 @@ enum DirectiveRule: Sendable {
     /// The directive is not imported.
     ///
     /// The string is the remedy.
-    case missing(String)
+    case notImported(String)
     /// Requests that depend on the directive get a 501.
     ///
     /// The string is the remedy.
-    case unserved(String)
+    case returns501(String)
     /// The directive is an unsupported access restriction, so affected requests are denied.
     ///
     /// The string is the remedy.
-    case refused(String)
+    case denied(String)
     /// The rule depends on the directive's arguments.
     case byArguments(@Sendable ([String]) -> DirectiveRule)
 
@@ -34,7 +34,7 @@ enum DirectiveRule: Sendable {
     }
 
     /// Uses `rule` if the first argument is in `words`, and `other` if not.
-    static func with(_ words: Set<String>, _ rule: Self, else other: Self) -> Self {
+    static func ifFirstArgument(_ words: Set<String>, _ rule: Self, else other: Self) -> Self {
         .byArguments { $0.first.map(words.contains) ?? false ? rule : other }
     }
 
@@ -45,31 +45,36 @@ enum DirectiveRule: Sendable {
         -> ImportRemark?
     {
         switch rule {
-        case .handled, .key: nil
+        case .handled, .mappedKey: nil
         case .byArguments(let choose): remark(choose(words), directive, words, at: position)
         case .changed(let advice):
             ImportRemark(kind: .changed, position: position, directive: directive, advice: advice)
         case .unneeded(let why): ImportRemark(kind: .unneeded, position: position, directive: directive, advice: why)
-        case .missing(let advice):
-            ImportRemark(kind: .missing, position: position, directive: directive, advice: advice)
-        case .unserved(let advice):
-            ImportRemark(kind: .unserved, position: position, directive: directive, advice: advice)
-        case .refused(let advice):
-            ImportRemark(kind: .refused, position: position, directive: directive, advice: advice)
+        case .notImported(let advice):
+            ImportRemark(kind: .notImported, position: position, directive: directive, advice: advice)
+        case .returns501(let advice):
+            ImportRemark(kind: .returns501, position: position, directive: directive, advice: advice)
+        case .denied(let advice):
+            ImportRemark(kind: .denied, position: position, directive: directive, advice: advice)
         case nil:
-            ImportRemark(kind: .missing, position: position, directive: directive, advice: "has no known equivalent")
+            ImportRemark(
+                kind: .notImported,
+                position: position,
+                directive: directive,
+                advice: "has no known equivalent"
+            )
         }
     }
 
     /// The Apus configuration section that a mapped key belongs to.
-    enum Owner {
-        case site, listener, pool, route
+    enum TargetSection {
+        case topLevel, listener, pool, route
     }
 }
 
 /// Converts a directive's arguments to an Apus value, or to nil if there is none.
 struct ValueConversion: Sendable {
-    let value: @Sendable ([String]) -> Setting?
+    let convert: @Sendable ([String]) -> Setting?
 
     /// The maximum number of attempts per request.
     static let maxAttempts = 5
@@ -83,13 +88,13 @@ struct ValueConversion: Sendable {
     static let number = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }
     /// An nginx duration, in seconds by default.
     static let seconds = Self {
-        UnitConverter.duration($0.joined(separator: " "), unit: 1_000).flatMap(UnitConverter.formatted)
+        UnitConverter.parseDuration($0.joined(separator: " "), unit: 1_000).flatMap(UnitConverter.formatted)
     }
     /// An HAProxy duration, in milliseconds by default.
     static let milliseconds = Self { UnitConverter.milliseconds($0.first ?? "").flatMap(UnitConverter.formatted) }
     /// A size; 0 means no limit.
     static let size = Self { words in
-        UnitConverter.size(words.first ?? "").map {
+        UnitConverter.parseSize(words.first ?? "").map {
             $0 == 0 ? "unlimited" : .text(UnitConverter.formatted(bytes: $0))
         }
     }
@@ -103,7 +108,7 @@ enum UnitConverter {
     /// Parses a duration such as `90`, `1h 30m` or `0.25s` into milliseconds.
     ///
     /// `unit` is the default unit in milliseconds.
-    static func duration(_ text: String, unit: Double) -> Int? {
+    static func parseDuration(_ text: String, unit: Double) -> Int? {
         let units = [
             "us": 0.001, "ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000,
             "M": 2_592_000_000, "y": 31_536_000_000, "": unit,
@@ -126,7 +131,7 @@ enum UnitConverter {
     /// `15min` is read as `15m`.
     static func milliseconds(_ text: String) -> Int? {
         let unit = text.prefixMatch(of: #/\d+(?:us|ms|[smhd])/#).map { String($0.output) }
-        return duration(unit ?? text, unit: 1)
+        return parseDuration(unit ?? text, unit: 1)
     }
 
     /// Formats a timeout, clamped to the range that Apus accepts.
@@ -149,7 +154,7 @@ enum UnitConverter {
     }
 
     /// Parses a size such as `10m`, `512k` or `1048576` into bytes.
-    static func size(_ text: String) -> Int? {
+    static func parseSize(_ text: String) -> Int? {
         let digits = text.prefix(while: \.isNumber)
         let units = ["": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30]
         guard let number = Int(digits), number < 1 << 30, let unit = units[text.dropFirst(digits.count).lowercased()]

@@ -55,19 +55,19 @@ extension EnvoyFieldTable {
     ]
 
     private static let tlsContextFields: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
-    private static let ciphers = DirectiveRule.changed("Apus uses its default ciphers and curves")
+    private static let cipherRule = DirectiveRule.changed("Apus uses its default ciphers and curves")
 
     /// Specific advice for unsupported fields of nested messages.
     static let nestedDifferences: [String: DirectiveRule] = [
         "retry_policy.retry_back_off": .changed("Apus retries without backoff"),
         "retry_policy.retry_host_predicate": .changed("retries go to another backend, if there is one"),
-        "hash_policy.cookie.ttl": .missing("no cookie is generated: set 'sticky' for the pool"),
+        "hash_policy.cookie.ttl": .notImported("no cookie is generated: set 'sticky' for the pool"),
         "access_log.filter": .changed("Apus logs all requests"),
         "lb_endpoints.health_status": .changed("Apus ignores this status: remove the backend or drain it"),
-        "endpoint.health_check_config": .missing("checks go to the backend's own port: set health_check.port"),
+        "endpoint.health_check_config": .notImported("checks go to the backend's own port: set health_check.port"),
         "outlier_detection.interval": .changed("Apus ejects a backend as soon as it reaches the failure limit"),
-        "thresholds.max_connections": .missing("set max_connections for the pool"),
-        "tls_params.cipher_suites": ciphers, "tls_params.ecdh_curves": ciphers,
+        "thresholds.max_connections": .notImported("set max_connections for the pool"),
+        "tls_params.cipher_suites": cipherRule, "tls_params.ecdh_curves": cipherRule,
         "tls_params.tls_maximum_protocol_version": .changed("TLS 1.3 is also enabled"),
     ]
 }

@@ -2,17 +2,18 @@
 enum EnvoyFieldTable {
     /// The rule for a field of a message; nil for one that is not known.
     static func rule(for field: String, of message: String) -> DirectiveRule? {
-        if (handled[message] ?? nestedFields[message])?.contains(field) ?? false { return .handled }
+        if (handledFields[message] ?? nestedFields[message])?.contains(field) ?? false { return .handled }
         let path = "\(message).\(field)"
-        return differences[path] ?? nestedDifferences[path] ?? (unneeded.contains(field) ? .unneeded(automatic) : nil)
+        return differences[path] ?? nestedDifferences[path]
+            ?? (unneededFields.contains(field) ? .unneeded(automaticAdvice) : nil)
     }
 
-    private static let automatic = "Apus manages this automatically"
-    private static let dynamic =
+    private static let automaticAdvice = "Apus manages this automatically"
+    private static let xdsAdvice =
         "xDS is not supported: define the resources here, or discover backends with srv, file or url"
 
     /// The supported fields, by message.
-    private static let handled: [String: Set<String>] = [
+    private static let handledFields: [String: Set<String>] = [
         "bootstrap": [
             "static_resources", "listeners", "clusters", "dns_resolution_config", "typed_dns_resolver_config",
         ],
@@ -74,7 +75,7 @@ enum EnvoyFieldTable {
     ]
 
     /// Fields whose behavior is built into Apus or does not apply.
-    static let unneeded: Set<String> = [
+    static let unneededFields: Set<String> = [
         "admin", "node", "stat_prefix", "stats_sinks", "stats_config", "stats_flush_interval", "alt_stat_name",
         "flags_path", "watchdog", "watchdogs", "default_regex_engine", "codec_type", "http2_protocol_options",
         "http3_protocol_options", "internal_address_config", "always_set_request_id_in_response", "drain_timeout",
@@ -86,95 +87,105 @@ enum EnvoyFieldTable {
         "cleanup_interval", "upstream_connection_options",
     ]
 
-    private static let spans = "set traces.to to the collector's URL"
-    private static let duration = "responses have an idle timeout but no maximum duration"
+    private static let tracingAdvice = "set traces.to to the collector's URL"
+    private static let maxDurationAdvice = "responses have an idle timeout but no maximum duration"
 
-    private static let messages = "Apus applies its own HTTP/1 parsing and formatting rules"
-    private static let port = "backends get the Host header with its port"
-    private static let paths =
+    private static let http1Advice = "Apus applies its own HTTP/1 parsing and formatting rules"
+    private static let hostPortAdvice = "backends get the Host header with its port"
+    private static let pathNormalizationAdvice =
         "routes match normalized paths; backends get slashes and escapes unchanged"
-    private static let certificate = "X-Forwarded-Client-Cert has the hash and the names of a client's certificate"
+    private static let clientCertificateAdvice =
+        "X-Forwarded-Client-Cert has the hash and the names of a client's certificate"
 
     /// The rule for a boolean option that matters only when enabled.
-    private static func on(_ difference: String) -> DirectiveRule {
-        .with(["false"], .unneeded("off is the Apus default"), else: .changed(difference))
+    private static func whenEnabled(_ difference: String) -> DirectiveRule {
+        .ifFirstArgument(["false"], .unneeded("off is the Apus default"), else: .changed(difference))
     }
 
-    private static let attempts = on("Apus sends no attempt count header")
-    private static let runtime = DirectiveRule.missing("runtime overrides are ignored; only static values apply")
-    private static let hello = DirectiveRule.missing("set timeouts.head for the listener")
+    private static let attemptCountRule = whenEnabled("Apus sends no attempt count header")
+    private static let runtimeRule = DirectiveRule.notImported(
+        "runtime overrides are ignored; only static values apply"
+    )
+    private static let listenerFilterTimeoutRule = DirectiveRule.notImported("set timeouts.head for the listener")
 
     /// Fields that are not imported, or that behave differently.
     static let differences: [String: DirectiveRule] = [
-        "bootstrap.layered_runtime": runtime, "bootstrap.runtime": runtime,
-        "bootstrap.overload_manager": .missing("set node.max_connections"),
-        "listener.bind_to_port": .with(
+        "bootstrap.layered_runtime": runtimeRule, "bootstrap.runtime": runtimeRule,
+        "bootstrap.overload_manager": .notImported("set node.max_connections"),
+        "listener.bind_to_port": .ifFirstArgument(
             ["false"],
-            .missing("listener skipped: Apus cannot hand connections to another listener"),
+            .notImported("listener skipped: Apus cannot hand connections to another listener"),
             else: .unneeded("every Apus listener binds its port")
         ),
-        "listener.listener_filters_timeout": hello, "listener.continue_on_listener_filters_timeout": hello,
-        "http_connection_manager.preserve_external_request_id": on(
+        "listener.listener_filters_timeout": listenerFilterTimeoutRule,
+        "listener.continue_on_listener_filters_timeout": listenerFilterTimeoutRule,
+        "http_connection_manager.preserve_external_request_id": whenEnabled(
             "request IDs are accepted only from trusted_proxies"
         ),
-        "http_connection_manager.skip_xff_append": on("backends get the client IP in X-Forwarded-For"),
-        "http_connection_manager.http_protocol_options": .changed(messages),
-        "cluster.http_protocol_options": .changed(messages),
+        "http_connection_manager.skip_xff_append": whenEnabled("backends get the client IP in X-Forwarded-For"),
+        "http_connection_manager.http_protocol_options": .changed(http1Advice),
+        "cluster.http_protocol_options": .changed(http1Advice),
         "cluster.protocol_selection": .changed(
             "the pool's protocol is used regardless of the client's"
         ),
         "cluster.dns_lookup_family": .changed("both IPv4 and IPv6 addresses are used"),
-        "virtual_host.include_request_attempt_count": attempts,
-        "virtual_host.include_attempt_count_in_response": attempts,
-        "tcp_proxy.max_connect_attempts": .missing("set retries.attempts for the pool"),
+        "virtual_host.include_request_attempt_count": attemptCountRule,
+        "virtual_host.include_attempt_count_in_response": attemptCountRule,
+        "tcp_proxy.max_connect_attempts": .notImported("set retries.attempts for the pool"),
         "provider.from_headers": .changed("Authorization is the only header checked for a token"),
-        "provider.forward_payload_header": .missing("backends do not get this header: set jwt.claim_headers"),
-        "bootstrap.dynamic_resources": .missing(dynamic), "http_connection_manager.rds": .unserved(dynamic),
-        "http_connection_manager.scoped_routes": .unserved(dynamic), "cluster.eds_cluster_config": .missing(dynamic),
-        "bootstrap.tracing": .missing(spans), "http_connection_manager.tracing": .missing(spans),
-        "http_connection_manager.local_reply_config": .missing("set error_pages for the listener"),
-        "virtual_host.rate_limits": .missing("set rate_limit"), "action.rate_limits": .missing("set rate_limit"),
-        "action.max_stream_duration": .changed(duration), "action.max_grpc_timeout": .changed(duration),
+        "provider.forward_payload_header": .notImported("backends do not get this header: set jwt.claim_headers"),
+        "bootstrap.dynamic_resources": .notImported(xdsAdvice), "http_connection_manager.rds": .returns501(xdsAdvice),
+        "http_connection_manager.scoped_routes": .returns501(xdsAdvice),
+        "cluster.eds_cluster_config": .notImported(xdsAdvice),
+        "bootstrap.tracing": .notImported(tracingAdvice),
+        "http_connection_manager.tracing": .notImported(tracingAdvice),
+        "http_connection_manager.local_reply_config": .notImported("set error_pages for the listener"),
+        "virtual_host.rate_limits": .notImported("set rate_limit"),
+        "action.rate_limits": .notImported("set rate_limit"),
+        "action.max_stream_duration": .changed(maxDurationAdvice),
+        "action.max_grpc_timeout": .changed(maxDurationAdvice),
         "http_connection_manager.request_timeout": .changed("timeouts.body applies to each read of the body"),
-        "action.cluster_header": .unserved("add a map, and pool: \"${map:NAME}\""),
-        "action.cluster_specifier_plugin": .unserved("add a route for each pool"),
-        "action.host_rewrite_header": .missing("set rewrite.host with a template"),
-        "match.dynamic_metadata": .unserved("match on request attributes instead"),
-        "match.tls_context": .unserved("set tls.client_certificates"),
+        "action.cluster_header": .returns501("add a map, and pool: \"${map:NAME}\""),
+        "action.cluster_specifier_plugin": .returns501("add a route for each pool"),
+        "action.host_rewrite_header": .notImported("set rewrite.host with a template"),
+        "match.dynamic_metadata": .returns501("match on request attributes instead"),
+        "match.tls_context": .returns501("set tls.client_certificates"),
         "match.runtime_fraction": .changed("the route applies to all matching requests"),
-        "redirect.regex_rewrite": .missing("set redirect.path for the route"),
-        "match.connect_matcher": .unserved("Apus is not a forward proxy"),
+        "redirect.regex_rewrite": .notImported("set redirect.path for the route"),
+        "match.connect_matcher": .returns501("Apus is not a forward proxy"),
         "route_config.internal_only_headers": .changed("these headers are removed for all clients"),
         "action.cluster_not_found_response_code": .changed("a route to an unknown cluster returns 501"),
-        "http_connection_manager.strip_any_host_port": on(port),
-        "http_connection_manager.strip_matching_host_port": on(port),
-        "http_connection_manager.normalize_path": on(paths), "http_connection_manager.merge_slashes": on(paths),
-        "http_connection_manager.path_with_escaped_slashes_action": .changed(paths),
-        "http_connection_manager.add_user_agent": on("backends get the client's User-Agent, or none"),
-        "http_connection_manager.server_name": .missing("set response_headers.set with Server"),
-        "http_connection_manager.forward_client_cert_details": .changed(certificate),
-        "http_connection_manager.set_current_client_cert_details": .changed(certificate),
-        "cluster.cluster_type": .missing("list the backends in the pool"),
-        "cluster.lb_subset_config": .missing("add a pool for each subset"),
-        "cluster.load_balancing_policy": .missing("set 'algorithm' for the pool"),
+        "http_connection_manager.strip_any_host_port": whenEnabled(hostPortAdvice),
+        "http_connection_manager.strip_matching_host_port": whenEnabled(hostPortAdvice),
+        "http_connection_manager.normalize_path": whenEnabled(pathNormalizationAdvice),
+        "http_connection_manager.merge_slashes": whenEnabled(pathNormalizationAdvice),
+        "http_connection_manager.path_with_escaped_slashes_action": .changed(pathNormalizationAdvice),
+        "http_connection_manager.add_user_agent": whenEnabled("backends get the client's User-Agent, or none"),
+        "http_connection_manager.server_name": .notImported("set response_headers.set with Server"),
+        "http_connection_manager.forward_client_cert_details": .changed(clientCertificateAdvice),
+        "http_connection_manager.set_current_client_cert_details": .changed(clientCertificateAdvice),
+        "cluster.cluster_type": .notImported("list the backends in the pool"),
+        "cluster.lb_subset_config": .notImported("add a pool for each subset"),
+        "cluster.load_balancing_policy": .notImported("set 'algorithm' for the pool"),
     ]
 
     /// The rules for HTTP filters, by the last component of the filter name.
-    static let filters: [String: DirectiveRule] = [
+    static let filterRules: [String: DirectiveRule] = [
         "router": .handled, "buffer": .handled, "local_ratelimit": .handled, "health_check": .handled,
         "cors": .handled, "jwt_authn": .handled, "ext_authz": .handled, "basic_auth": .handled,
         "compressor": .handled,
         "gzip": .handled,
-        "decompressor": .missing("Apus forwards bodies unchanged"),
-        "grpc_web": .missing("handle gRPC-Web in the backend"), "lua": .refused("scripting is not supported"),
-        "wasm": .refused("scripting is not supported"), "golang": .refused("scripting is not supported"),
-        "ratelimit": .missing("set rate_limit"), "fault": .missing("fault injection is not supported"),
-        "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("set 'mirror' for the routes"),
+        "decompressor": .notImported("Apus forwards bodies unchanged"),
+        "grpc_web": .notImported("handle gRPC-Web in the backend"), "lua": .denied("scripting is not supported"),
+        "wasm": .denied("scripting is not supported"), "golang": .denied("scripting is not supported"),
+        "ratelimit": .notImported("set rate_limit"), "fault": .notImported("fault injection is not supported"),
+        "cache": .notImported("Apus has no cache: keep one behind it"),
+        "tap": .notImported("set 'mirror' for the routes"),
         "grpc_stats": .unneeded("metrics already include gRPC calls"),
-        "grpc_http1_bridge": .missing("clients must use gRPC over HTTP/2"),
-        "original_src": .missing("set send_proxy for the pool"),
-        "rbac": .refused("add its rules as routes with match.client and respond"),
-        "oauth2": .refused("set forward_auth with a service such as oauth2-proxy"),
-        "csrf": .refused("check the Origin header in the backend"),
+        "grpc_http1_bridge": .notImported("clients must use gRPC over HTTP/2"),
+        "original_src": .notImported("set send_proxy for the pool"),
+        "rbac": .denied("add its rules as routes with match.client and respond"),
+        "oauth2": .denied("set forward_auth with a service such as oauth2-proxy"),
+        "csrf": .denied("check the Origin header in the backend"),
     ]
 }

@@ -8,13 +8,13 @@ extension HAProxyKeywordTable {
         var rule: DirectiveRule
     }
 
-    private static let automatic = "not configurable; Apus manages this automatically"
-    private static let sessions = "TLS follows Mozilla's recommendations, with session resumption"
-    private static let header = "only the PROXY header of send_proxy: v2 is sent, without extra options"
-    private static let offered = "HTTP listeners offer HTTP/2 and HTTP/1.1"
+    private static let automaticAdvice = "not configurable; Apus manages this automatically"
+    private static let tlsDefaultsAdvice = "TLS follows Mozilla's recommendations, with session resumption"
+    private static let proxyHeaderAdvice = "only the PROXY header of send_proxy: v2 is sent, without extra options"
+    private static let alpnAdvice = "HTTP listeners offer HTTP/2 and HTTP/1.1"
 
     /// The options of `server` and `default-server`.
-    static let server = options(
+    static let serverOptions = options(
         [
             ("weight maxconn backup disabled port inter rise fall slowstart cookie", true, .handled),
             (
@@ -22,27 +22,33 @@ extension HAProxyKeywordTable {
                 .handled
             ),
             ("check ssl send-proxy send-proxy-v2 check-ssl", false, .handled),
-            ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(header)),
+            ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(proxyHeaderAdvice)),
             ("check-send-proxy", false, .unneeded("health checks follow the pool's send_proxy")),
             ("fastinter downinter addr", true, .handled),
             ("check-sni check-alpn check-proto", true, .changed("health checks use the pool's connection settings")),
-            ("ssl-min-ver", true, .with(["TLSv1.2"], .unneeded(sessions), else: .changed(mozilla))),
-            ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(mozilla)),
+            (
+                "ssl-min-ver", true,
+                .ifFirstArgument(["TLSv1.2"], .unneeded(tlsDefaultsAdvice), else: .changed(tlsProfileAdvice))
+            ),
+            ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(tlsProfileAdvice)),
             (
                 "force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 no-tlsv12 no-tlsv13 renegotiate no-renegotiate",
                 false,
-                .changed(mozilla)
+                .changed(tlsProfileAdvice)
             ),
             (
                 "ssl-reuse tls-tickets allow-0rtt no-ssl-reuse no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets",
-                false, .unneeded(sessions)
+                false, .unneeded(tlsDefaultsAdvice)
             ),
             (
                 "id init-addr log-proto max-reuse pool-max-conn pool-purge-delay pool-low-conn tcp-ut ws", true,
-                .unneeded(automatic)
+                .unneeded(automaticAdvice)
             ),
-            ("enabled stick tfo", false, .unneeded(automatic)),
-            ("log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true, .changed(automatic)),
+            ("enabled stick tfo", false, .unneeded(automaticAdvice)),
+            (
+                "log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true,
+                .changed(automaticAdvice)
+            ),
             ("check-reuse-pool", false, .changed("health checks do not use pooled connections")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("Apus uses every resolved address")),
             ("init-state", true, .changed("the first health check sets the initial state")),
@@ -51,56 +57,56 @@ extension HAProxyKeywordTable {
             ("strict-maxconn", false, .changed("max_connections excludes idle connections")),
             (
                 "proxy-v2-options set-proxy-v2-tlv-fmt", true,
-                .missing(header)
+                .notImported(proxyHeaderAdvice)
             ),
-            ("minconn maxqueue", true, .missing("set max_connections and queue.limit")),
-            ("on-error on-marked-up", true, .missing("use health_check and passive_health")),
-            ("crl-file", true, .missing("CRLs are not supported for backends")),
-            ("source", true, .missing("Apus lets the kernel choose the source address")),
-            ("interface usesrc namespace", true, .missing("Apus lets the kernel choose the source address")),
-            ("redir", true, .missing("add a route with 'redirect'")),
-            ("track", true, .missing("add a health_check for the pool")),
-            ("socks4", true, .missing("Apus connects to backends directly")), ("check-via-socks4", false, .handled),
-            ("agent-check", false, .missing("agent checks are not supported: set weights through the admin API")),
+            ("minconn maxqueue", true, .notImported("set max_connections and queue.limit")),
+            ("on-error on-marked-up", true, .notImported("use health_check and passive_health")),
+            ("crl-file", true, .notImported("CRLs are not supported for backends")),
+            ("source", true, .notImported("Apus lets the kernel choose the source address")),
+            ("interface usesrc namespace", true, .notImported("Apus lets the kernel choose the source address")),
+            ("redir", true, .notImported("add a route with 'redirect'")),
+            ("track", true, .notImported("add a health_check for the pool")),
+            ("socks4", true, .notImported("Apus connects to backends directly")), ("check-via-socks4", false, .handled),
+            ("agent-check", false, .notImported("agent checks are not supported: set weights through the admin API")),
             ("agent-port agent-addr agent-inter agent-send", true, .handled),
         ],
         flags: ["backup", "disabled"]
     )
 
     /// The options of `bind`.
-    static let bind = options(
+    static let bindOptions = options(
         [
             ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .handled),
             ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12 v6only", false, .handled),
             ("ca-verify-file", true, .changed("clients' certificates are verified by ca-file, or else by this file")),
-            ("alpn", true, .with(["h2,http/1.1"], .unneeded(offered), else: .changed(offered))),
-            ("no-alpn", false, .changed(offered)), ("npn proto", true, .changed(offered)),
-            ("ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs", true, .changed(mozilla)),
-            ("force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 no-tlsv13", false, .changed(mozilla)),
-            ("ocsp-update", true, .missing("OCSP stapling is not supported")),
-            ("tls-ticket-keys", true, .unneeded(sessions)),
+            ("alpn", true, .ifFirstArgument(["h2,http/1.1"], .unneeded(alpnAdvice), else: .changed(alpnAdvice))),
+            ("no-alpn", false, .changed(alpnAdvice)), ("npn proto", true, .changed(alpnAdvice)),
+            ("ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs", true, .changed(tlsProfileAdvice)),
+            ("force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 no-tlsv13", false, .changed(tlsProfileAdvice)),
+            ("ocsp-update", true, .notImported("OCSP stapling is not supported")),
+            ("tls-ticket-keys", true, .unneeded(tlsDefaultsAdvice)),
             (
                 "allow-0rtt no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets prefer-client-ciphers no-ca-names",
-                false, .unneeded(sessions)
+                false, .unneeded(tlsDefaultsAdvice)
             ),
             (
                 "name process thread backlog id level mss nice severity-output tcp-ut expose-fd shards", true,
-                .unneeded(automatic)
+                .unneeded(automaticAdvice)
             ),
-            ("tfo defer-accept v4v6", false, .unneeded(automatic)),
-            ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(automatic)),
-            ("ktls quic-force-retry", false, .changed(automatic)),
+            ("tfo defer-accept v4v6", false, .unneeded(automaticAdvice)),
+            ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(automaticAdvice)),
+            ("ktls quic-force-retry", false, .changed(automaticAdvice)),
             ("no-strict-sni", false, .changed("only strict-sni on this line makes a listener reject unknown names")),
-            ("gid group uid user mode", true, .missing(socketFile)),
-            ("tcp-md5sig", true, .refused("TCP MD5 signatures are not supported")),
-            ("interface namespace", true, .refused("listen on the address of that interface")),
+            ("gid group uid user mode", true, .notImported(unixSocketAdvice)),
+            ("tcp-md5sig", true, .denied("TCP MD5 signatures are not supported")),
+            ("interface namespace", true, .denied("listen on the address of that interface")),
             (
                 "ca-ignore-err crt-ignore-err", true,
-                .missing("invalid client certificates are always rejected")
+                .notImported("invalid client certificates are always rejected")
             ),
-            ("accept-netscaler-cip", true, .missing("make the downstream proxy send a PROXY header")),
-            ("ca-sign-file ca-sign-pass", true, .missing("Apus does not sign certificates")),
-            ("generate-certificates transparent", false, .missing("Apus is not a transparent proxy")),
+            ("accept-netscaler-cip", true, .notImported("make the downstream proxy send a PROXY header")),
+            ("ca-sign-file ca-sign-pass", true, .notImported("Apus does not sign certificates")),
+            ("generate-certificates transparent", false, .notImported("Apus is not a transparent proxy")),
         ],
         flags: []
     )

@@ -1,26 +1,26 @@
 // HAProxy keywords that need no equivalent, grouped by reason.
 
 extension HAProxyKeywordTable {
-    private static let processes = "systemd and Apus manage processes, users and runtime files"
-    private static let memory = "Apus grows its buffers and tables as needed"
-    private static let sending = "only tunes kernel I/O"
-    private static let connections = "only affects when idle connections are closed"
-    private static let logging = "the access log records every request in full"
-    private static let counters = "counters are imported with the rules that use them"
-    private static let statistics = "Apus has no HAProxy stats page"
-    private static let checks = "does not affect the health check request"
+    private static let processReason = "systemd and Apus manage processes, users and runtime files"
+    private static let memoryReason = "Apus grows its buffers and tables as needed"
+    private static let kernelIOReason = "only tunes kernel I/O"
+    private static let idleConnectionReason = "only affects when idle connections are closed"
+    private static let loggingReason = "the access log records every request in full"
+    private static let counterReason = "counters are imported with the rules that use them"
+    private static let statsPageReason = "Apus has no HAProxy stats page"
+    private static let healthCheckReason = "does not affect the health check request"
 
-    static let unneeded: [String: DirectiveRule] = Dictionary(
-        uniqueKeysWithValues: reasons.flatMap { reason, names in
+    static let unneededRules: [String: DirectiveRule] = Dictionary(
+        uniqueKeysWithValues: keywordsByReason.flatMap { reason, names in
             names.split(separator: "\n").flatMap { $0.split(separator: ",") }.map {
                 (String($0.trimmingPrefix(" ")), DirectiveRule.unneeded(reason))
             }
         }
     )
 
-    private static let reasons: [(String, String)] = [
+    private static let keywordsByReason: [(String, String)] = [
         (
-            processes,
+            processReason,
             """
             daemon, user, group, uid, gid, chroot, pidfile, nbthread, cpu-map, master-worker, node
             description, ulimit-n, strict-limits, zero-warning, localpeer, quiet, set-dumpable
@@ -31,9 +31,9 @@ extension HAProxyKeywordTable {
             numa-cpu-mapping, no-memory-trimming, id, enabled, declare, pp2-never-send-local
             """
         ),
-        (memory, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns"),
+        (memoryReason, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns"),
         (
-            sending,
+            kernelIOReason,
             """
             option splice-auto, option splice-request, option splice-response, option tcp-smart-accept
             option nolinger, option tcp-smart-connect, option tcpka, option clitcpka, option srvtcpka
@@ -42,7 +42,7 @@ extension HAProxyKeywordTable {
             """
         ),
         (
-            connections,
+            idleConnectionReason,
             """
             option httpclose, option http-server-close, option http-keep-alive
             option http-pretend-keepalive, option idle-close-on-response
@@ -51,7 +51,7 @@ extension HAProxyKeywordTable {
             """
         ),
         (
-            logging,
+            loggingReason,
             """
             log-tag, log-send-hostname, log-format-sd, option dontlognull, option dontlog-normal
             option log-health-checks, option log-separate-errors, option logasap, option contstats
@@ -60,7 +60,7 @@ extension HAProxyKeywordTable {
             """
         ),
         (
-            counters,
+            counterReason,
             """
             http-request sc-inc-gpc, http-request sc-inc-gpc0, http-request sc-inc-gpc1, http-request sc-set-gpt0
             http-response track-sc0, http-response sc-inc-gpc0, http-request unset-var, http-response set-var
@@ -70,7 +70,7 @@ extension HAProxyKeywordTable {
             """
         ),
         (
-            statistics,
+            statsPageReason,
             """
             stats socket, stats timeout, stats hide-version, stats refresh, stats realm, stats auth, stats admin
             stats show-node, stats show-legends, stats show-desc, stats show-modules, stats maxconn
@@ -78,7 +78,7 @@ extension HAProxyKeywordTable {
             """
         ),
         (
-            checks,
+            healthCheckReason,
             """
             http-check comment, tcp-check comment, http-check set-var, tcp-check set-var, http-check unset-var
             tcp-check unset-var, spread-checks

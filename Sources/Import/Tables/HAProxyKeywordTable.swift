@@ -16,13 +16,13 @@ enum HAProxyKeywordTable {
     }
 
     /// Rules by exact keyword.
-    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: handled.map { ($0, .handled) })
-        .merging(keys) { $1 }
-        .merging(unneeded) { $1 }
+    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: handledKeywords.map { ($0, .handled) })
+        .merging(mappedKeywords) { $1 }
+        .merging(unneededRules) { $1 }
         .merging(differences) { $1 }
 
     /// Keywords that have dedicated import code.
-    private static let handled = [
+    private static let handledKeywords = [
         "acl", "bind", "server", "default-server", "server-template", "use_backend", "default_backend", "mode",
         "use-server",
         "balance", "hash-type", "cookie", "redirect", "block", "monitor-uri", "monitor-net", "stick-table", "log",
@@ -54,19 +54,19 @@ enum HAProxyKeywordTable {
     ]
 
     /// Keywords that map directly to an Apus key.
-    private static let keys: [String: DirectiveRule] = [
-        "maxconn": .key(.listener, "max_connections", .number),
-        "timeout connect": .key(.pool, "timeouts.connect", .milliseconds),
-        "contimeout": .key(.pool, "timeouts.connect", .milliseconds),
-        "srvtimeout": .key(.pool, "timeouts", both("response", "idle")),
-        "timeout server": .key(.pool, "timeouts", both("response", "idle")),
-        "timeout tunnel": .key(.pool, "timeouts.tunnel", .milliseconds),
-        "option http-buffer-request": .key(.pool, "request_buffering", .always("true")),
-        "option abortonclose": .key(.pool, "abort_on_close", .always("true")),
-        "timeout queue": .key(.pool, "queue.timeout", .milliseconds),
+    private static let mappedKeywords: [String: DirectiveRule] = [
+        "maxconn": .mappedKey(.listener, "max_connections", .number),
+        "timeout connect": .mappedKey(.pool, "timeouts.connect", .milliseconds),
+        "contimeout": .mappedKey(.pool, "timeouts.connect", .milliseconds),
+        "srvtimeout": .mappedKey(.pool, "timeouts", durationForKeys("response", "idle")),
+        "timeout server": .mappedKey(.pool, "timeouts", durationForKeys("response", "idle")),
+        "timeout tunnel": .mappedKey(.pool, "timeouts.tunnel", .milliseconds),
+        "option http-buffer-request": .mappedKey(.pool, "request_buffering", .always("true")),
+        "option abortonclose": .mappedKey(.pool, "abort_on_close", .always("true")),
+        "timeout queue": .mappedKey(.pool, "queue.timeout", .milliseconds),
         // With connection-based authentication, a connection must not be shared between clients.
-        "http-reuse": .key(.pool, "keepalive", ValueConversion { $0.first == "never" ? "0" : nil }),
-        "retries": .key(
+        "http-reuse": .mappedKey(.pool, "keepalive", ValueConversion { $0.first == "never" ? "0" : nil }),
+        "retries": .mappedKey(
             .pool,
             "retries",
             ValueConversion { words in
@@ -77,9 +77,9 @@ enum HAProxyKeywordTable {
         ),
     ]
 
-    private static func both(_ one: String, _ other: String) -> ValueConversion {
+    private static func durationForKeys(_ one: String, _ other: String) -> ValueConversion {
         ValueConversion { words in
-            ValueConversion.milliseconds.value(words).map { [(one, $0), (other, $0)] }.map(
+            ValueConversion.milliseconds.convert(words).map { [(one, $0), (other, $0)] }.map(
                 Setting.init(compoundKeywords:)
             )
         }

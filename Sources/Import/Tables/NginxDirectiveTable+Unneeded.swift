@@ -1,26 +1,26 @@
 // nginx directives that need no equivalent, grouped by reason.
 
 extension NginxDirectiveTable {
-    static let shared = "nodes share backend state by gossip"
-    static let connections = "only affects when idle connections are closed"
-    private static let processes = "systemd and Apus manage processes, users and runtime files"
-    private static let memory = "Apus grows its buffers and tables as needed"
-    private static let sending = "only tunes kernel I/O"
-    private static let logging = "relevant events are in the node's log"
-    private static let handshakes = "TLS follows Mozilla's recommendations, with session resumption"
-    private static let fileDetails = "only tunes file serving, which is reported per location"
-    private static let browsers = "only affects obsolete browsers"
-    private static let copies = "responses are streamed, never buffered to disk"
+    static let sharedStateReason = "nodes share backend state by gossip"
+    static let idleConnectionReason = "only affects when idle connections are closed"
+    private static let processReason = "systemd and Apus manage processes, users and runtime files"
+    private static let memoryReason = "Apus grows its buffers and tables as needed"
+    private static let kernelIOReason = "only tunes kernel I/O"
+    private static let loggingReason = "relevant events are in the node's log"
+    private static let tlsDefaultsReason = "TLS follows Mozilla's recommendations, with session resumption"
+    private static let fileServingReason = "only tunes file serving, which is reported per location"
+    private static let obsoleteBrowserReason = "only affects obsolete browsers"
+    private static let bufferingReason = "responses are streamed, never buffered to disk"
 
-    static let unneeded: [String: DirectiveRule] = Dictionary(
-        uniqueKeysWithValues: reasons.flatMap { reason, names in
+    static let unneededRules: [String: DirectiveRule] = Dictionary(
+        uniqueKeysWithValues: directivesByReason.flatMap { reason, names in
             names.split(separator: " ").map { (String($0), DirectiveRule.unneeded(reason)) }
         }
     )
 
-    private static let reasons: [(String, String)] = [
+    private static let directivesByReason: [(String, String)] = [
         (
-            processes,
+            processReason,
             """
             accept_mutex accept_mutex_delay daemon debug_connection debug_points env epoll_events load_module \
             lock_file master_process multi_accept pcre_jit pid thread_pool timer_resolution use user \
@@ -29,7 +29,7 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            memory,
+            memoryReason,
             """
             client_body_buffer_size client_body_in_file_only client_body_in_single_buffer client_body_temp_path \
             client_header_buffer_size connection_pool_size fastcgi_temp_path grpc_buffer_size map_hash_bucket_size \
@@ -41,14 +41,14 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            copies,
+            bufferingReason,
             """
             proxy_buffer_size proxy_buffering proxy_buffers proxy_busy_buffers_size proxy_max_temp_file_size \
             proxy_temp_file_write_size
             """
         ),
         (
-            sending,
+            kernelIOReason,
             """
             aio aio_write directio directio_alignment output_buffers postpone_output postpone_gzipping read_ahead \
             send_lowat sendfile sendfile_max_chunk tcp_nodelay tcp_nopush proxy_send_lowat proxy_socket_keepalive \
@@ -57,7 +57,7 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            connections,
+            idleConnectionReason,
             """
             keepalive_disable keepalive_requests keepalive_time lingering_close lingering_time \
             lingering_timeout reset_timedout_connection http2_idle_timeout http2_max_concurrent_pushes \
@@ -66,14 +66,14 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            logging,
+            loggingReason,
             """
             limit_conn_log_level limit_req_log_level \
             log_not_found log_subrequest open_log_file_cache rewrite_log uninitialized_variable_warn
             """
         ),
         (
-            handshakes,
+            tlsDefaultsReason,
             """
             ssl_buffer_size ssl_dhparam ssl_ocsp_cache ssl_ocsp_responder ssl_prefer_server_ciphers ssl_session_cache \
             ssl_session_ticket_key ssl_session_tickets ssl_session_timeout ssl_stapling_file ssl_stapling_responder \
@@ -81,7 +81,7 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            fileDetails,
+            fileServingReason,
             """
             autoindex_exact_size autoindex_format autoindex_localtime create_full_put_path dav_access \
             min_delete_depth mp4_buffer_size mp4_max_buffer_size mp4_start_key_frame open_file_cache \
@@ -89,7 +89,7 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            browsers,
+            obsoleteBrowserReason,
             """
             ancient_browser ancient_browser_value modern_browser modern_browser_value msie_padding http2_push \
             http2_push_preload

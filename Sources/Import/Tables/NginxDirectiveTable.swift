@@ -11,13 +11,13 @@ enum NginxDirectiveTable {
 
     /// Rules by exact directive name.
     static let rules: [String: DirectiveRule] =
-        Dictionary(uniqueKeysWithValues: handled.map { ($0, .handled) })
-        .merging(keys) { $1 }
-        .merging(unneeded) { $1 }
+        Dictionary(uniqueKeysWithValues: handledDirectives.map { ($0, .handled) })
+        .merging(mappedDirectives) { $1 }
+        .merging(unneededRules) { $1 }
         .merging(differences) { $1 }
 
     /// Directives that have dedicated import code.
-    private static let handled = [
+    private static let handledDirectives = [
         "http", "server", "location", "upstream", "events", "stream", "if", "map", "geo", "set", "split_clients",
         "include",
         "return", "rewrite", "break", "listen", "server_name", "root", "alias", "index", "try_files", "default_type",
@@ -54,37 +54,37 @@ enum NginxDirectiveTable {
     ]
 
     /// Directives that map directly to an Apus key.
-    private static let keys: [String: DirectiveRule] = [
-        "client_max_body_size": .key(.route, "limits.body_size", .size),
-        "client_body_timeout": .key(.route, "timeouts.body", .seconds),
-        "client_header_timeout": .key(.listener, "timeouts.head", .seconds),
-        "large_client_header_buffers": .key(.listener, "limits.header_size", headerSize),
-        "keepalive_timeout": .key(
+    private static let mappedDirectives: [String: DirectiveRule] = [
+        "client_max_body_size": .mappedKey(.route, "limits.body_size", .size),
+        "client_body_timeout": .mappedKey(.route, "timeouts.body", .seconds),
+        "client_header_timeout": .mappedKey(.listener, "timeouts.head", .seconds),
+        "large_client_header_buffers": .mappedKey(.listener, "limits.header_size", headerSizeConversion),
+        "keepalive_timeout": .mappedKey(
             .listener,
             "timeouts.idle",
-            ValueConversion { ValueConversion.seconds.value(Array($0.prefix(1))) }
+            ValueConversion { ValueConversion.seconds.convert(Array($0.prefix(1))) }
         ),
-        "preread_timeout": .key(.listener, "timeouts.head", .seconds),
-        "proxy_connect_timeout": .key(.pool, "timeouts.connect", .seconds),
-        "grpc_connect_timeout": .key(.pool, "timeouts.connect", .seconds),
-        "proxy_read_timeout": .key(.route, "timeouts.response", .seconds),
-        "grpc_read_timeout": .key(.route, "timeouts.response", .seconds),
-        "proxy_request_buffering": .key(
+        "preread_timeout": .mappedKey(.listener, "timeouts.head", .seconds),
+        "proxy_connect_timeout": .mappedKey(.pool, "timeouts.connect", .seconds),
+        "grpc_connect_timeout": .mappedKey(.pool, "timeouts.connect", .seconds),
+        "proxy_read_timeout": .mappedKey(.route, "timeouts.response", .seconds),
+        "grpc_read_timeout": .mappedKey(.route, "timeouts.response", .seconds),
+        "proxy_request_buffering": .mappedKey(
             .pool,
             "request_buffering",
             ValueConversion { $0 == ["off"] ? "false" : "true" }
         ),
-        "proxy_ignore_client_abort": .key(
+        "proxy_ignore_client_abort": .mappedKey(
             .pool,
             "abort_on_close",
             ValueConversion { $0 == ["off"] ? "true" : "false" }
         ),
-        "proxy_next_upstream_tries": .key(.route, "retries.attempts", attempts),
-        "grpc_next_upstream_tries": .key(.route, "retries.attempts", attempts),
-        "resolver_timeout": .key(.site, "resolver.timeout", .seconds),
-        "worker_shutdown_timeout": .key(.site, "drain.deadline", .seconds),
-        "error_log": .key(
-            .site,
+        "proxy_next_upstream_tries": .mappedKey(.route, "retries.attempts", attemptsConversion),
+        "grpc_next_upstream_tries": .mappedKey(.route, "retries.attempts", attemptsConversion),
+        "resolver_timeout": .mappedKey(.topLevel, "resolver.timeout", .seconds),
+        "worker_shutdown_timeout": .mappedKey(.topLevel, "drain.deadline", .seconds),
+        "error_log": .mappedKey(
+            .topLevel,
             "log.level",
             ValueConversion { words in
                 let levels = [
@@ -98,15 +98,15 @@ enum NginxDirectiveTable {
         ),
     ]
 
-    private static let attempts = ValueConversion {
+    private static let attemptsConversion = ValueConversion {
         $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, ValueConversion.maxAttempts))") : nil }
     }
 
     /// The total size of all buffers.
     ///
     /// Both programs default to 32 KiB.
-    private static let headerSize = ValueConversion { words in
-        guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = UnitConverter.size(words[1])
+    private static let headerSizeConversion = ValueConversion { words in
+        guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = UnitConverter.parseSize(words[1])
         else {
             return nil
         }
@@ -114,24 +114,27 @@ enum NginxDirectiveTable {
     }
 
     /// The rules for the directives of an `upstream`.
-    static let upstream: [String: DirectiveRule] = [
-        "server": .handled, "zone": .unneeded(shared), "state": .missing("list the backends under the pool"),
-        "keepalive": .key(.pool, "keepalive", .number),
-        "keepalive_timeout": .key(.pool, "timeouts.keepalive", .seconds), "keepalive_requests": .unneeded(connections),
-        "keepalive_time": .unneeded(connections), "least_conn": .key(.pool, "algorithm", .always("least_connections")),
-        "least_time": .key(.pool, "algorithm", .always("least_connections")),
-        "fair": .key(.pool, "algorithm", .always("least_connections")),
-        "ip_hash": .key(.pool, "algorithm", .always("ip_hash")),
-        "random": .key(
+    static let upstreamRules: [String: DirectiveRule] = [
+        "server": .handled, "zone": .unneeded(sharedStateReason),
+        "state": .notImported("list the backends under the pool"),
+        "keepalive": .mappedKey(.pool, "keepalive", .number),
+        "keepalive_timeout": .mappedKey(.pool, "timeouts.keepalive", .seconds),
+        "keepalive_requests": .unneeded(idleConnectionReason),
+        "keepalive_time": .unneeded(idleConnectionReason),
+        "least_conn": .mappedKey(.pool, "algorithm", .always("least_connections")),
+        "least_time": .mappedKey(.pool, "algorithm", .always("least_connections")),
+        "fair": .mappedKey(.pool, "algorithm", .always("least_connections")),
+        "ip_hash": .mappedKey(.pool, "algorithm", .always("ip_hash")),
+        "random": .mappedKey(
             .pool,
             "algorithm",
             ValueConversion { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
         ),
         "hash": .handled, "sticky": .handled, "include": .handled,
-        "queue": .key(.pool, "queue.limit", .number),
+        "queue": .mappedKey(.pool, "queue.limit", .number),
         "ntlm": .changed("in all pools, an authenticated connection is pinned to its client"),
         "resolver": .handled, "resolver_timeout": .handled,
-        "max_fails": .missing("move it to each server line and import again"),
-        "check": .missing("add a health_check for the pool"),
+        "max_fails": .notImported("move it to each server line and import again"),
+        "check": .notImported("add a health_check for the pool"),
     ]
 }

@@ -4,13 +4,14 @@ import ApusConfiguration
 struct YAMLAnchors {
     private static let minimumLength = 36
 
-    private var names: [(value: Setting, name: String)] = []
-    private var written: Set<String> = []
+    private var anchorNames: [(value: Setting, name: String)] = []
+    private var writtenAnchors: Set<String> = []
 
     /// Finds the repeated values in the routes.
     init(_ routes: [ImportedRoute]) {
         var counted: [(key: String, value: Setting, count: Int)] = []
-        for entry in routes.flatMap(\.settings.entries) where YAMLWriter.flow(entry.value).count >= Self.minimumLength {
+        for entry in routes.flatMap(\.settings.entries)
+        where YAMLWriter.flowStyle(entry.value).count >= Self.minimumLength {
             if let index = counted.firstIndex(where: { $0.key == entry.key && $0.value == entry.value }) {
                 counted[index].count += 1
             } else {
@@ -19,13 +20,13 @@ struct YAMLAnchors {
         }
         for found in counted where found.count > 1 {
             let name = found.key.replacing("_", with: "-")
-            names.append((found.value, NameSanitizer.unique(name, taken: names.map(\.name))))
+            anchorNames.append((found.value, NameSanitizer.uniqueName(name, taken: anchorNames.map(\.name))))
         }
     }
 
     /// The anchor (`&name`) on a value's first use and the alias (`*name`) afterwards, or nil if it is not repeated.
     mutating func anchor(_ value: Setting) -> (text: String, isReference: Bool)? {
-        guard let name = names.first(where: { $0.value == value })?.name else { return nil }
-        return written.insert(name).inserted ? ("&\(name)", false) : ("*\(name)", true)
+        guard let name = anchorNames.first(where: { $0.value == value })?.name else { return nil }
+        return writtenAnchors.insert(name).inserted ? ("&\(name)", false) : ("*\(name)", true)
     }
 }

@@ -20,11 +20,13 @@ enum YAMLKeyOrder {
         // Timeouts.
         "head", "connect", "body", "response", "idle", "tunnel",
     ]
-    private static let ranks = Dictionary(uniqueKeysWithValues: keys.enumerated().map { ($1, $0) })
+    private static let positionsByKey = Dictionary(uniqueKeysWithValues: keys.enumerated().map { ($1, $0) })
 
     /// Sorts the settings if all keys are known; otherwise keeps their order.
     static func sorted(_ settings: Settings) -> Settings {
-        guard settings.entries.allSatisfy({ ranks[$0.key] != nil }) else { return settings }
-        return Settings(entries: settings.entries.sorted { ranks[$0.key, default: 0] < ranks[$1.key, default: 0] })
+        guard settings.entries.allSatisfy({ positionsByKey[$0.key] != nil }) else { return settings }
+        return Settings(
+            entries: settings.entries.sorted { positionsByKey[$0.key, default: 0] < positionsByKey[$1.key, default: 0] }
+        )
     }
 }

@@ -3,7 +3,7 @@ import ApusConfiguration
 /// Writes a configuration as readable YAML: flow style for small mappings, block style otherwise.
 struct YAMLWriter {
     /// The maximum width of a flow-style line.
-    private static let width = 100
+    private static let maxFlowWidth = 100
     private static let commentWidth = 118
 
     private var text = ""
@@ -12,112 +12,112 @@ struct YAMLWriter {
     /// Renders a configuration and its comments.
     static func text(of site: ImportedConfig) -> String {
         var writer = Self(anchors: YAMLAnchors(site.writtenRoutes))
-        writer.comment(site.comments, indent: 0)
+        writer.writeComment(site.comments, indent: 0)
         if !site.comments.isEmpty { writer.text += "\n" }
         writer.text += "listeners:\n"
-        for index in site.listeners.indices { writer.listener(index, of: site.listeners) }
+        for index in site.listeners.indices { writer.writeListener(index, of: site.listeners) }
         writer.text += "\npools:\n"
         for pool in site.pools {
-            writer.comment(pool.comments, indent: 2)
-            writer.line(2, YAMLScalar.formatted(pool.name, isInFlow: false) + ":")
-            writer.entries(YAMLKeyOrder.sorted(pool.settings), indent: 4)
+            writer.writeComment(pool.comments, indent: 2)
+            writer.writeLine(2, YAMLScalar.formatted(pool.name, isInFlow: false) + ":")
+            writer.writeEntries(YAMLKeyOrder.sorted(pool.settings), indent: 4)
         }
         for entry in site.settings.entries {
             writer.text += "\n"
-            writer.entry(entry.key, entry.value, indent: 0)
+            writer.writeEntry(entry.key, entry.value, indent: 0)
         }
         return writer.text
     }
 
-    private mutating func line(_ indent: Int, _ text: String) {
+    private mutating func writeLine(_ indent: Int, _ text: String) {
         self.text += String(repeating: " ", count: indent) + text + "\n"
     }
 
     // MARK: Listeners
 
-    private mutating func listener(_ index: Int, of listeners: [ImportedConfig.Listener]) {
+    private mutating func writeListener(_ index: Int, of listeners: [ImportedConfig.Listener]) {
         let listener = listeners[index]
-        comment(listener.comments, indent: 2)
-        line(2, YAMLScalar.formatted(listener.name, isInFlow: false) + ":")
+        writeComment(listener.comments, indent: 2)
+        writeLine(2, YAMLScalar.formatted(listener.name, isInFlow: false) + ":")
         var settings = listener.settings
         settings["address"] = .text(listener.address)
         if listener.kind != .http { settings["protocol"] = .text(listener.kind.rawValue) }
-        entries(YAMLKeyOrder.sorted(settings), indent: 4)
-        if let route = listener.routes.first, listener.routes.count == 1, route.isPlain {
-            comment(route.comments, indent: 4)
-            return entries(route.target, indent: 4)
+        writeEntries(YAMLKeyOrder.sorted(settings), indent: 4)
+        if let route = listener.routes.first, listener.routes.count == 1, route.isPoolOnly {
+            writeComment(route.comments, indent: 4)
+            return writeEntries(route.target, indent: 4)
         }
         if let twin = listeners[..<index].first(where: { $0.hasSameRoutes(of: listener) }) {
-            return line(4, "routes: *\(Self.anchor(twin))")
+            return writeLine(4, "routes: *\(Self.anchor(twin))")
         }
         let hasTwin = listeners[(index + 1)...].contains { $0.hasSameRoutes(of: listener) }
-        line(4, hasTwin ? "routes: &\(Self.anchor(listener))" : "routes:")
-        for route in listener.routes { self.route(route) }
+        writeLine(4, hasTwin ? "routes: &\(Self.anchor(listener))" : "routes:")
+        for route in listener.routes { self.writeRoute(route) }
     }
 
     private static func anchor(_ listener: ImportedConfig.Listener) -> String {
         String(listener.name.map { $0.isLetter || $0.isNumber || $0 == "-" ? $0 : "-" })
     }
 
-    private mutating func route(_ route: ImportedRoute) {
-        comment(route.comments, indent: 6)
+    private mutating func writeRoute(_ route: ImportedRoute) {
+        writeComment(route.comments, indent: 6)
         var all = Settings()
         let replacesPrefix = route.settings["rewrite.path_prefix"] ?? route.target["redirect.path_prefix"]
         let match = route.match.settings(replacesPrefix: replacesPrefix != nil)
         if !match.isEmpty { all["match"] = .mapping(match) }
         all.entries += route.settings.entries + route.target.entries
-        element(.mapping(YAMLKeyOrder.sorted(all)), indent: 6, isBlock: true)
+        writeElement(.mapping(YAMLKeyOrder.sorted(all)), indent: 6, isBlock: true)
     }
 
     // MARK: Values
 
-    private mutating func entries(_ settings: Settings, indent: Int) {
-        for entry in settings.entries { self.entry(entry.key, entry.value, indent: indent) }
+    private mutating func writeEntries(_ settings: Settings, indent: Int) {
+        for entry in settings.entries { self.writeEntry(entry.key, entry.value, indent: indent) }
     }
 
-    private mutating func entry(_ key: String, _ value: Setting, indent: Int) {
+    private mutating func writeEntry(_ key: String, _ value: Setting, indent: Int) {
         var name = YAMLScalar.formatted(key, isInFlow: false) + ":"
         if let mark = anchors.anchor(value) {
             name += " " + mark.text
-            if mark.isReference { return line(indent, name) }
+            if mark.isReference { return writeLine(indent, name) }
         }
-        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flow(value)
+        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flowStyle(value)
         let isList = key == "backends" && value.elements.count > 1
-        if !isList && indent + name.count + flow.count < Self.width || value.text != nil {
-            return line(indent, "\(name) \(flow)")
+        if !isList && indent + name.count + flow.count < Self.maxFlowWidth || value.text != nil {
+            return writeLine(indent, "\(name) \(flow)")
         }
-        line(indent, name)
+        writeLine(indent, name)
         switch value {
         case .text: break
-        case .mapping(let settings): entries(YAMLKeyOrder.sorted(settings), indent: indent + 2)
-        case .list(let elements): for element in elements { self.element(element, indent: indent + 2) }
+        case .mapping(let settings): writeEntries(YAMLKeyOrder.sorted(settings), indent: indent + 2)
+        case .list(let elements): for element in elements { self.writeElement(element, indent: indent + 2) }
         }
     }
 
     /// Writes a list element.
     ///
     /// `isBlock` forces block style.
-    private mutating func element(_ value: Setting, indent: Int, isBlock: Bool = false) {
-        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flow(value)
-        guard case .mapping(let settings) = value, isBlock || indent + flow.count >= Self.width else {
-            return line(indent, "- \(flow)")
+    private mutating func writeElement(_ value: Setting, indent: Int, isBlock: Bool = false) {
+        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flowStyle(value)
+        guard case .mapping(let settings) = value, isBlock || indent + flow.count >= Self.maxFlowWidth else {
+            return writeLine(indent, "- \(flow)")
         }
         // The first key follows the dash, which takes the place of its indentation.
         let before = text
         text = ""
-        entries(settings, indent: indent + 2)
+        writeEntries(settings, indent: indent + 2)
         text = before + String(repeating: " ", count: indent) + "- " + text.dropFirst(indent + 2)
     }
 
     /// Renders a value in flow style, on one line.
-    static func flow(_ value: Setting) -> String {
+    static func flowStyle(_ value: Setting) -> String {
         switch value {
         case .text(let text): YAMLScalar.formatted(text, isInFlow: true)
-        case .list(let elements): "[" + elements.map(flow).joined(separator: ", ") + "]"
+        case .list(let elements): "[" + elements.map(flowStyle).joined(separator: ", ") + "]"
         case .mapping(let settings):
             "{"
                 + YAMLKeyOrder.sorted(settings).entries.map {
-                    "\(YAMLScalar.formatted($0.key, isInFlow: true)): \(flow($0.value))"
+                    "\(YAMLScalar.formatted($0.key, isInFlow: true)): \(flowStyle($0.value))"
                 }
                 .joined(separator: ", ") + "}"
         }
@@ -125,24 +125,24 @@ struct YAMLWriter {
 
     // MARK: Comments
 
-    private mutating func comment(_ lines: [String], indent: Int) {
+    private mutating func writeComment(_ lines: [String], indent: Int) {
         for line in lines {
             var row = "#"
             for word in line.split(whereSeparator: \.isWhitespace) {
                 if row.count > 3, indent + row.count + word.count >= Self.commentWidth {
-                    self.line(indent, row)
+                    self.writeLine(indent, row)
                     row = "#  "
                 }
                 row += " " + word
             }
-            self.line(indent, row)
+            self.writeLine(indent, row)
         }
     }
 }
 
 extension ImportedRoute {
     /// Whether the route only names a pool.
-    fileprivate var isPlain: Bool { match.isEmpty && settings.isEmpty && target["pool"] != nil }
+    fileprivate var isPoolOnly: Bool { match.isEmpty && settings.isEmpty && target["pool"] != nil }
 
     /// The route without its comments and origin.
     fileprivate var withoutComments: Self {

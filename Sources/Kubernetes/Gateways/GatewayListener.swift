@@ -2,14 +2,14 @@ import ApusConfiguration
 
 /// A Gateway listener and its validation errors.
 struct GatewayListener {
-    private static let routeKinds = [HTTPRoute.name, GRPCRoute.name]
+    private static let supportedRouteKinds = [HTTPRoute.name, GRPCRoute.name]
 
     let spec: Gateway.Listener
     let host: GatewayHost
     /// The configured listener whose settings are copied, or nil for an unsupported protocol.
     let template: String?
     /// The route kinds that the listener accepts.
-    private(set) var kinds: [String] = []
+    private(set) var allowedKinds: [String] = []
     private(set) var certificates: [SuppliedCertificate] = []
     /// The reason why the listener is not accepted, if any.
     private var rejection: GatewayError?
@@ -42,7 +42,10 @@ struct GatewayListener {
         readKinds()
         let others = gateway.listeners.filter { $0.port == spec.port && $0.isHTTP && $0.name != spec.name }
         if let other = others.first(where: { $0.protocol != spec.protocol }) {
-            conflict = GatewayError("ProtocolConflict", "the listener \(other.name) uses the same port with another protocol")
+            conflict = GatewayError(
+                "ProtocolConflict",
+                "the listener \(other.name) uses the same port with another protocol"
+            )
         } else if let other = others.first(where: { $0.hostname == spec.hostname }) {
             conflict = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
         }
@@ -65,8 +68,8 @@ struct GatewayListener {
     private mutating func readKinds() {
         let named = spec.allowedRoutes?.kinds ?? []
         let own = named.filter { $0.group ?? GatewayAPI.group == GatewayAPI.group }.map(\.kind)
-        kinds = Self.routeKinds.filter { named.isEmpty || own.contains($0) }
-        if own.count < named.count || !own.allSatisfy(Self.routeKinds.contains) {
+        allowedKinds = Self.supportedRouteKinds.filter { named.isEmpty || own.contains($0) }
+        if own.count < named.count || !own.allSatisfy(Self.supportedRouteKinds.contains) {
             routeKindError = GatewayError("InvalidRouteKinds", "Apus serves only the kinds HTTPRoute and GRPCRoute")
         }
     }
@@ -81,7 +84,7 @@ struct GatewayListener {
 
     /// Whether `allowedRoutes` admits a route of this kind and namespace.
     func allows(_ kind: String, of namespace: String, in objects: KubernetesObjects, localNamespace: String) -> Bool {
-        guard kinds.contains(kind) else { return false }
+        guard allowedKinds.contains(kind) else { return false }
         let rule = spec.allowedRoutes?.namespaces
         switch rule?.from ?? "Same" {
         case "All": return true
@@ -100,7 +103,7 @@ struct GatewayListener {
         let unusable = (rejection ?? certificateError).map { GatewayError("Invalid", $0.message) }
         return GatewayStatus.Listener(
             name: spec.name,
-            supportedKinds: kinds.map { .init(group: GatewayAPI.group, kind: $0) },
+            supportedKinds: allowedKinds.map { .init(group: GatewayAPI.group, kind: $0) },
             attachedRoutes: attachedRoutes.count,
             conditions: [
                 StatusCondition("Accepted", unless: rejection),

@@ -29,7 +29,7 @@ extension GatewayRouteBuilder {
             rule.redirect = redirect
             return rule
         }
-        forward(&rule, to: backends)
+        addBackends(&rule, to: backends)
         guard rule.keys["respond"] == nil else { return rule }
         rule.keys["request_headers"] = try Self.headerChanges(filters.compactMap(\.requestHeaderModifier))
         for rewrite in filters.compactMap(\.urlRewrite) {

@@ -10,7 +10,7 @@ extension GatewayRouteBuilder {
         } else {
             let type = spec.path?.type ?? "PathPrefix"
             let keys = ["Exact": "path", "PathPrefix": "path_prefix", "RegularExpression": "path_regex"]
-            guard let key = keys[type] else { throw Self.unknown(type) }
+            guard let key = keys[type] else { throw Self.unsupportedMatchType(type) }
             match[key] = .text(spec.path?.value ?? "/")
         }
         if case .http(let name) = spec.method { match["methods"] = .text(name) }
@@ -36,15 +36,17 @@ extension GatewayRouteBuilder {
             let regex = "/[^/]+/\(call.method.map(Pattern.escaped) ?? "[^/]+")"
             match["path_regex"] = .text(regex)
             // Rank this after rules that name a service and before catch-all rules.
-            writtenPaths[regex] = "*"
+            originalPaths[regex] = "*"
         }
     }
 
     private static func isRegex(_ type: String?) throws(GatewayError) -> Bool {
         guard let type, type != "Exact" else { return false }
-        guard type == "RegularExpression" else { throw unknown(type) }
+        guard type == "RegularExpression" else { throw unsupportedMatchType(type) }
         return true
     }
 
-    private static func unknown(_ type: String) -> GatewayError { .unsupported("unsupported match type \(type)") }
+    private static func unsupportedMatchType(_ type: String) -> GatewayError {
+        .unsupported("unsupported match type \(type)")
+    }
 }

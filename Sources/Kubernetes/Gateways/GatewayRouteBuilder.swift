@@ -10,7 +10,7 @@ final class GatewayRouteBuilder {
         /// The Service ports whose endpoints the pools need.
         var ports: [ServicePort]
         /// The error message for each dropped rule.
-        var dropped: [String]
+        var droppedRuleErrors: [String]
     }
 
     /// A rule translated into route settings.
@@ -35,7 +35,7 @@ final class GatewayRouteBuilder {
 
     let route: ServedRoute
     /// See ``ConfigurationFragment/originalPaths``.
-    var writtenPaths: [String: String] = [:]
+    var originalPaths: [String: String] = [:]
     private let checkRegex: (String) -> String?
 
     /// Creates a builder.
@@ -51,7 +51,7 @@ final class GatewayRouteBuilder {
     var failureStatus: Setting { route.isGRPC ? 503 : 500 }
 
     func translate() -> Outcome {
-        var (rules, dropped, diagnostics) = ([Rule](), [String](), [FragmentError]())
+        var (rules, droppedRuleErrors, diagnostics) = ([Rule](), [String](), [FragmentError]())
         for (index, spec) in (route.spec.rules ?? []).enumerated() {
             let (rule, problem) = validated(spec)
             let specPath = "spec.rules[\(index)]"
@@ -60,12 +60,12 @@ final class GatewayRouteBuilder {
                 FragmentError(origin: route.origin, path: specPath, message: $0, isWarning: true)
             }
             guard let problem else { continue }
-            dropped.append("\(specPath): \(problem)")
+            droppedRuleErrors.append("\(specPath): \(problem)")
             diagnostics.append(FragmentError(origin: route.origin, path: specPath, message: problem))
         }
         let fragment = fragment(of: route.hostsByPort.isEmpty ? [] : rules, at: route.hostsByPort)
         let ports = route.hostsByPort.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
-        return Outcome(fragment: fragment, diagnostics: diagnostics, ports: ports, dropped: dropped)
+        return Outcome(fragment: fragment, diagnostics: diagnostics, ports: ports, droppedRuleErrors: droppedRuleErrors)
     }
 
     /// Translates and validates a rule.
@@ -79,17 +79,17 @@ final class GatewayRouteBuilder {
         do throws(GatewayError) {
             var rule = try actions(of: spec)
             rule.matches = matches
-            problem = problem ?? self.problem(of: rule)
+            problem = problem ?? self.validationError(of: rule)
             if problem == nil { return (rule, nil) }
         } catch {
             problem = error.message
         }
         let keys: Setting = ["respond": ["status": failureStatus]]
-        matches.removeAll { self.problem(of: Rule(matches: [$0], keys: keys.settings)) != nil }
+        matches.removeAll { self.validationError(of: Rule(matches: [$0], keys: keys.settings)) != nil }
         return (Rule(matches: matches, keys: keys.settings), problem)
     }
 
-    private func problem(of rule: Rule) -> String? {
+    private func validationError(of rule: Rule) -> String? {
         fragment(of: [rule], at: [Self.validationPort: Set(route.hosts)])
             .errors(onListeners: [Self.validationPort.listener], checkRegex: checkRegex).first?.userMessage
     }
@@ -106,11 +106,15 @@ final class GatewayRouteBuilder {
             let routes = rules.flatMap { self.routes(of: $0, at: port, for: hosts) }
             if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
         }
-        var fragment = ConfigurationFragment(origin: route.origin, created: route.metadata.created, settings: settings)
+        var fragment = ConfigurationFragment(
+            origin: route.origin,
+            creationTime: route.metadata.creationTime,
+            settings: settings
+        )
         // An Ingress or another route kind may have the same name. Kubernetes names contain no underscore.
         let scope = "\(route.metadata.name).\(route.metadata.effectiveNamespace)_\(route.isGRPC ? "grpc" : "http")"
-        fragment.explicitScope = IngressRouteBuilder.shortened(scope, to: 128)
-        (fragment.source, fragment.backendLists, fragment.originalPaths) = (.kubernetes, lists, writtenPaths)
+        fragment.explicitPoolNameSuffix = IngressRouteBuilder.truncatedName(scope, to: 128)
+        (fragment.source, fragment.backendLists, fragment.originalPaths) = (.kubernetes, lists, originalPaths)
         for port in hostsByPort.keys { fragment.listenerTemplates[port.listener] = port.template }
         return fragment
     }
@@ -135,7 +139,7 @@ final class GatewayRouteBuilder {
     func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
         guard case .success(let backend)? = route.backends[reference] else { return nil }
         let namespace = reference.namespace.flatMap { $0 == route.metadata.effectiveNamespace ? nil : "\($0)." } ?? ""
-        let name = IngressRouteBuilder.shortened("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
+        let name = IngressRouteBuilder.truncatedName("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
         rule.backends[name] = backend
         return name
     }
@@ -143,7 +147,7 @@ final class GatewayRouteBuilder {
     /// Splits a rule's traffic among backends with positive weights.
     ///
     /// The share of invalid backends gets an error response.
-    func forward(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
+    func addBackends(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
         var weights: [String?: Int] = [:]
         for backend in backends {
             weights[addPool(for: backend.reference, to: &rule), default: 0] += backend.weight ?? 1

@@ -23,7 +23,7 @@ struct GatewayServices {
     private var targetPorts: [String: [Int: Int]] = [:]
     private var allocatedPorts: Set<Int> = []
     /// The API writes needed to reconcile the Services.
-    private(set) var changes: [IngressReporter.Report] = []
+    private(set) var pendingWrites: [IngressReporter.APIWrite] = []
 
     init(_ settings: GatewaySettings, in objects: KubernetesObjects) {
         (self.settings, template) = (settings, objects.services[settings.service])
@@ -70,7 +70,7 @@ struct GatewayServices {
         guard wanted.count == ports.count else {
             return GatewayError("NoResources", "all \(settings.ports.count) ports of the nodes are in use")
         }
-        write(name, wanted, for: gateway, like: template)
+        queueServiceWrite(name, wanted, for: gateway, like: template)
         guard ports.allSatisfy({ present[$0] != nil }) else {
             return GatewayError("Pending", "the Service \(namespace)/\(name) is not updated yet")
         }
@@ -79,11 +79,11 @@ struct GatewayServices {
     }
 
     /// Queues the deletion of the Services of all other Gateways.
-    mutating func keep(only gateways: [ObjectMetadata]) {
+    mutating func retainServices(only gateways: [ObjectMetadata]) {
         for name in Set(services.keys).subtracting(gateways.map(name(for:))).sorted() {
             let path = "\(ServiceObject.path(in: namespace))/\(name)"
             let options = ["preconditions": ["uid": services[name]?.metadata.uid]]
-            changes.append(
+            pendingWrites.append(
                 .init(id: path, method: "DELETE", path: path, body: options, resendInterval: Self.resendInterval)
             )
         }
@@ -116,7 +116,7 @@ struct GatewayServices {
         }
     }
 
-    private mutating func write(
+    private mutating func queueServiceWrite(
         _ name: String,
         _ ports: [Int: Int],
         for gateway: ObjectMetadata,
@@ -147,7 +147,7 @@ struct GatewayServices {
         service.metadata.labels[Self.digestLabel] = digest
         let present = services[name]
         guard present?.metadata.labels?[Self.digestLabel] != digest || present?.spec.ports != spec.ports else { return }
-        changes.append(
+        pendingWrites.append(
             .init(
                 id: "\(name) \(digest)",
                 method: present == nil ? "POST" : "PATCH",

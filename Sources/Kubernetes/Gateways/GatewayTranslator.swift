@@ -5,7 +5,7 @@ import ApusConfiguration
 /// Routes are cached and translated again only when their inputs change.
 struct GatewayTranslator: Sendable {
     struct Outcome {
-        var added = TranslatedConfig()
+        var config = TranslatedConfig()
         /// See ``KubernetesTranslation/writes``.
         var writes: [any PendingWrite] = []
     }
@@ -13,7 +13,7 @@ struct GatewayTranslator: Sendable {
     /// A cached route translation.
     ///
     /// It is a class so that successive caches share it.
-    private final class Translated: Sendable {
+    private final class CachedRouteTranslation: Sendable {
         let route: ServedRoute
         let translation: GatewayRouteBuilder.Outcome
 
@@ -23,7 +23,7 @@ struct GatewayTranslator: Sendable {
     }
 
     /// The `supportedFeatures` of the GatewayClass status, in alphabetical order.
-    private static let features = [
+    private static let supportedFeatureNames = [
         "GRPCRoute", "Gateway", "GatewayHTTPListenerIsolation", "GatewayPort8080", "HTTPRoute",
         "HTTPRoute303RedirectStatusCode", "HTTPRoute307RedirectStatusCode", "HTTPRoute308RedirectStatusCode",
         "HTTPRouteBackendProtocolH2C", "HTTPRouteBackendProtocolWebSocket", "HTTPRouteBackendTimeout",
@@ -35,16 +35,16 @@ struct GatewayTranslator: Sendable {
 
     private let source: KubernetesSource
     private let settings: GatewaySettings
-    private let checks: IngressController.Validators
+    private let validators: IngressController.Validators
     /// Cached translations by route origin.
-    private var translatedRoutes: [String: Translated] = [:]
+    private var translatedRoutes: [String: CachedRouteTranslation] = [:]
     /// Caches whether each referenced certificate is usable.
     private var certificateValidity: [SuppliedCertificate: Bool] = [:]
 
     /// Returns nil if Gateway API is disabled.
-    init?(_ source: KubernetesSource, checks: IngressController.Validators) {
+    init?(_ source: KubernetesSource, validators: IngressController.Validators) {
         guard let settings = source.gateways else { return nil }
-        (self.source, self.settings, self.checks) = (source, settings, checks)
+        (self.source, self.settings, self.validators) = (source, settings, validators)
     }
 
     /// Translates all Gateway API objects.
@@ -57,7 +57,7 @@ struct GatewayTranslator: Sendable {
         for own in classes.values.sorted(by: { $0.metadata.name < $1.metadata.name }) {
             let status = GatewayClassStatus(
                 conditions: [StatusCondition("Accepted", unless: own.spec.rejection)],
-                supportedFeatures: Self.features.map { .init(name: $0) }
+                supportedFeatures: Self.supportedFeatureNames.map { .init(name: $0) }
             )
             outcome.writes.append(StatusWrite<GatewayClass>(status, of: own.metadata, by: settings.controller))
         }
@@ -69,17 +69,17 @@ struct GatewayTranslator: Sendable {
             classes[gateway.spec.gatewayClassName] != nil
                 || objects.gatewayClasses[gateway.spec.gatewayClassName] == nil
         }
-        services.keep(only: kept.map(\.metadata))
+        services.retainServices(only: kept.map(\.metadata))
         let byKey = Dictionary(gateways.map { ($0.object.metadata.key, $0) }) { first, _ in first }
         translateRoutes(in: objects, grants, for: byKey, into: &outcome)
         for gateway in gateways {
-            outcome.added.fragments.append(gateway.fragment)
-            outcome.added.diagnostics += gateway.diagnostics
+            outcome.config.fragments.append(gateway.fragment)
+            outcome.config.diagnostics += gateway.diagnostics
             outcome.writes.append(
                 StatusWrite<Gateway>(gateway.status, of: gateway.object.metadata, by: settings.controller)
             )
         }
-        outcome.writes += services.changes
+        outcome.writes += services.pendingWrites
         return outcome
     }
 
@@ -92,7 +92,7 @@ struct GatewayTranslator: Sendable {
         _ grants: ReferenceGrantIndex,
         models: [IngressRouteBuilder.Listener]
     ) -> [ServedGateway] {
-        let (remembered, checks) = (certificateValidity, checks)
+        let (remembered, validators) = (certificateValidity, validators)
         var certificateValidity: [SuppliedCertificate: Bool] = [:]
         func certificate(_ reference: ObjectReference, from localNamespace: String) throws(GatewayError)
             -> SuppliedCertificate
@@ -103,7 +103,8 @@ struct GatewayTranslator: Sendable {
             let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: localNamespace)
             if let certificate = objects.secrets[key]?.certificate {
                 certificateValidity[certificate] =
-                    certificateValidity[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
+                    certificateValidity[certificate] ?? remembered[certificate]
+                    ?? validators.isCertificateUsable(certificate)
                 if certificateValidity[certificate] == true { return certificate }
             }
             throw GatewayError(
@@ -151,7 +152,10 @@ struct GatewayTranslator: Sendable {
                 route.resolveBackends(in: objects, by: grants)
                 let translated =
                     remembered[route.origin].flatMap { $0.route == route ? $0 : nil }
-                    ?? Translated(route, GatewayRouteBuilder(route, checkRegex: checks.regex).translate())
+                    ?? CachedRouteTranslation(
+                        route,
+                        GatewayRouteBuilder(route, checkRegex: validators.checkRegex).translate()
+                    )
                 translatedRoutes[route.origin] = translated
                 status.parents = add(translated, with: parents, to: &outcome)
             } else if all[index].status?.parents.contains(where: { $0.controllerName == settings.controller }) != true {
@@ -203,22 +207,23 @@ struct GatewayTranslator: Sendable {
     /// Adds a route's configuration and errors to the outcome.
     ///
     /// Returns its status for each parent.
-    private func add(_ translated: Translated, with parents: [Parent], to outcome: inout Outcome)
+    private func add(_ translated: CachedRouteTranslation, with parents: [Parent], to outcome: inout Outcome)
         -> [RouteStatus.Parent]
     {
         let (route, translation) = (translated.route, translated.translation)
-        if !route.hostsByPort.isEmpty { outcome.added.fragments.append(translation.fragment) }
-        outcome.added.ports += translation.ports
-        let unresolved = route.unresolved
+        if !route.hostsByPort.isEmpty { outcome.config.fragments.append(translation.fragment) }
+        outcome.config.ports += translation.ports
+        let unresolved = route.unresolvedReferenceError
         let validationErrors =
             parents.map { (path: "gateway \($0.reference.name)", flaw: $0.rejection) } + [("", unresolved)]
-        outcome.added.diagnostics +=
+        outcome.config.diagnostics +=
             translation.diagnostics
             + validationErrors.compactMap { path, validationError in
                 validationError.map { FragmentError(origin: route.origin, path: path, message: $0.message) }
             }
-        let dropped = translation.dropped.isEmpty ? nil : translation.dropped.joined(separator: "; ")
-        let allRulesDropped = translation.dropped.count == route.spec.rules?.count
+        let dropped =
+            translation.droppedRuleErrors.isEmpty ? nil : translation.droppedRuleErrors.joined(separator: "; ")
+        let allRulesDropped = translation.droppedRuleErrors.count == route.spec.rules?.count
         return parents.map { parent in
             let rejection = parent.rejection ?? (allRulesDropped ? dropped.map(GatewayError.unsupported) : nil)
             var conditions = [
@@ -263,6 +268,9 @@ extension Gateway.Spec {
             )
         }
         guard addresses?.contains(where: { $0.value?.isEmpty == false }) == true else { return nil }
-        return GatewayError("UnsupportedAddress", "spec.addresses is not supported; a Gateway uses its Service's address")
+        return GatewayError(
+            "UnsupportedAddress",
+            "spec.addresses is not supported; a Gateway uses its Service's address"
+        )
     }
 }

@@ -17,7 +17,7 @@ final class ServedGateway {
 
     /// A route's attachment to one listener.
     struct Attachment {
-        fileprivate var listener: Int
+        fileprivate var listenerIndex: Int
         /// Nil while the listener is not serving.
         var port: Port?
         /// The route's hostnames that this listener handles.
@@ -34,7 +34,7 @@ final class ServedGateway {
     /// Target ports by Gateway port.
     private var targetPorts: [Int: Int] = [:]
     /// The hostnames of attached routes, by listener index and route kind.
-    private var namedHosts: [Int: [String: Set<GatewayHost>]] = [:]
+    private var routeHostsByListener: [Int: [String: Set<GatewayHost>]] = [:]
 
     init(_ object: GatewayObject<Gateway>, rejection: GatewayError?, listeners: [GatewayListener]) {
         (self.object, self.rejection, self.listeners) = (object, rejection, listeners)
@@ -56,7 +56,7 @@ final class ServedGateway {
         }
         let name = "gateway.\(target)@\(object.metadata.name).\(object.metadata.effectiveNamespace)"
         return Port(
-            listener: IngressRouteBuilder.shortened(name, to: 64),
+            listener: IngressRouteBuilder.truncatedName(name, to: 64),
             template: template,
             isSecure: listener.spec.isSecure,
             number: listener.spec.port
@@ -94,12 +94,14 @@ final class ServedGateway {
             route.hosts.contains { $0.intersection(with: listeners[index].host) != nil }
         }
         try keep("HostnameConflict", "a hostname conflicts with an older route of another kind") { index in
-            let others = (namedHosts[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
+            let others = (routeHostsByListener[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
             return !route.hosts.contains { own in
                 !own.matchesAll && others.contains { own.intersection(with: $0) != nil }
             }
         }
-        return found.map { Attachment(listener: $0, port: port(of: listeners[$0]), hosts: hosts(of: route, on: $0)) }
+        return found.map {
+            Attachment(listenerIndex: $0, port: port(of: listeners[$0]), hosts: hosts(of: route, on: $0))
+        }
     }
 
     /// The route's hostnames on a listener.
@@ -116,12 +118,12 @@ final class ServedGateway {
     }
 
     func recordAccepted(_ route: ServedRoute, at attachments: [Attachment]) {
-        for index in attachments.map(\.listener) {
+        for index in attachments.map(\.listenerIndex) {
             listeners[index].attachedRoutes.insert(route.origin)
             let named = route.hosts.filter { !$0.matchesAll }.compactMap {
                 $0.intersection(with: listeners[index].host)
             }
-            namedHosts[index, default: [:]][route.kind, default: []].formUnion(named)
+            routeHostsByListener[index, default: [:]][route.kind, default: []].formUnion(named)
         }
     }
 
@@ -146,7 +148,7 @@ final class ServedGateway {
         }
         var fragment = ConfigurationFragment(
             origin: object.origin,
-            created: object.metadata.created,
+            creationTime: object.metadata.creationTime,
             settings: settings
         )
         (fragment.source, fragment.dynamicListeners) = (.kubernetes, opened)

@@ -39,7 +39,7 @@ struct ServedRoute: Equatable, Sendable {
     }
 
     /// The error for the first unresolved reference, if any.
-    var unresolved: GatewayError? {
+    var unresolvedReferenceError: GatewayError? {
         for rule in spec.rules ?? [] {
             for reference in rule.references {
                 if case .failure(let validationError)? = backends[reference] { return validationError }

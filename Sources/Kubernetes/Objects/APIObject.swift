@@ -59,7 +59,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     /// The creation time in Unix seconds.
     ///
     /// An object without a timestamp sorts as newest.
-    var created: Int {
+    var creationTime: Int {
         creationTimestamp.flatMap { try? Date($0, strategy: .iso8601) }.map { Int($0.timeIntervalSince1970) } ?? .max
     }
 
@@ -98,9 +98,9 @@ struct ObjectChanges: Equatable, Sendable {
 /// A node's cache of Kubernetes objects, with the changes not yet processed.
 struct KubernetesObjects: Sendable {
     var ingresses: [String: Ingress] = [:]
-    var classes: [String: IngressClass] = [:]
+    var ingressClasses: [String: IngressClass] = [:]
     var services: [String: ServiceObject] = [:]
-    var slices: [String: EndpointSlice] = [:]
+    var endpointSlices: [String: EndpointSlice] = [:]
     var secrets: [String: Secret] = [:]
     var configMaps: [String: ConfigMap] = [:]
     /// The namespaces that match the selector.
@@ -111,7 +111,7 @@ struct KubernetesObjects: Sendable {
     var gateways: [String: GatewayObject<Gateway>] = [:]
     var httpRoutes: [String: GatewayObject<HTTPRoute>] = [:]
     var grpcRoutes: [String: GatewayObject<GRPCRoute>] = [:]
-    var grants: [String: ReferenceGrant] = [:]
+    var referenceGrants: [String: ReferenceGrant] = [:]
     /// EndpointSlice keys by Service key.
     var slicesByService: [String: Set<String>] = [:]
     var changes = ObjectChanges()

@@ -98,7 +98,7 @@ extension NamedPort {
 
 struct EndpointSlice: APIObject {
     static let resource = (group: "apis/discovery.k8s.io/v1", name: "endpointslices")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.slices }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.endpointSlices }
 
     var metadata: ObjectMetadata
     var addressType: String

@@ -25,7 +25,7 @@ enum Gateway: GatewayKind {
         var listeners: [Listener]
         var addresses: [GatewayStatus.Address]?
         var infrastructure: Infrastructure?
-        var tls: Verification?
+        var tls: GatewayTLSConfig?
 
         private enum CodingKeys: String, CodingKey { case gatewayClassName, listeners, addresses, infrastructure, tls }
     }
@@ -37,7 +37,7 @@ enum Gateway: GatewayKind {
         private enum CodingKeys: String, CodingKey { case annotations, parametersRef }
     }
 
-    struct Verification: Codable, Equatable {
+    struct GatewayTLSConfig: Codable, Equatable {
         /// Client certificate validation.
         var frontend: PresenceOnlyField?
 

@@ -102,7 +102,7 @@ struct LoadBalancerStatus: Codable, Equatable {
 
 struct IngressClass: APIObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingressclasses")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.classes }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingressClasses }
     /// A class with this label set to `true` is served only by nodes whose `kubernetes.class` names it.
     static let dedicatedLabel = ObjectMetadata.apusLabelPrefix + "dedicated"
 

@@ -2,7 +2,7 @@
 struct ReferenceGrant: APIObject {
     /// Uses `v1beta1`: Gateway API before 1.5 has no `v1`, and later releases serve both.
     static let resource = (group: "apis/\(GatewayAPI.group)/v1beta1", name: "referencegrants")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.grants }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.referenceGrants }
 
     var metadata: ObjectMetadata
     var spec: Spec
@@ -44,7 +44,7 @@ struct ReferenceGrantIndex {
     private let grants: [String?: [ReferenceGrant]]
 
     init(_ objects: KubernetesObjects) {
-        grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace)
+        grants = Dictionary(grouping: objects.referenceGrants.values, by: \.metadata.namespace)
     }
 
     /// The key of the referenced Secret or Service, which need not exist.

@@ -63,15 +63,15 @@ struct RouteSpec: Codable, Equatable, Sendable {
     // MARK: Conditions
 
     struct Match: Codable, Equatable {
-        var path: Comparison?
-        var headers: [Comparison]?
-        var queryParams: [Comparison]?
+        var path: ValueMatch?
+        var headers: [ValueMatch]?
+        var queryParams: [ValueMatch]?
         var method: Method?
 
         private enum CodingKeys: String, CodingKey { case path, headers, queryParams, method }
     }
 
-    struct Comparison: Codable, Equatable {
+    struct ValueMatch: Codable, Equatable {
         var type: String?
         var name: String?
         var value: String?

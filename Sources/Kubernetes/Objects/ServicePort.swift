@@ -29,7 +29,9 @@ struct ServicePort: Hashable, Sendable {
     private func primaryBackends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
         guard let object = objects.services[service] else { return [] }
         if let host = object.externalHost {
-            guard source.allows(host), let number = object.port(port)?.port ?? port.number else { return [] }
+            guard source.allowsExternalHost(host), let number = object.port(port)?.port ?? port.number else {
+                return []
+            }
             return [Self.backend(.host(host, port: number))]
         }
         guard let named = object.port(port) else { return [] }
@@ -38,7 +40,7 @@ struct ServicePort: Hashable, Sendable {
         }
         // A pod with two addresses is one backend.
         let family = object.spec.ipFamilies?.first ?? "IPv4"
-        let all = (objects.slicesByService[service] ?? []).compactMap { objects.slices[$0] }
+        let all = (objects.slicesByService[service] ?? []).compactMap { objects.endpointSlices[$0] }
         let slices = all.contains { $0.addressType == family } ? all.filter { $0.addressType == family } : all
         var found: [String: BackendListEntry] = [:]
         for slice in slices where slice.addressType != "FQDN" {

@@ -4,7 +4,7 @@ import Base
 /// Publishes addresses and errors through object statuses and Kubernetes events.
 struct IngressReporter {
     /// A pending API write.
-    struct Report: Sendable {
+    struct APIWrite: Sendable {
         var id: String
         var method: String
         var path: String
@@ -30,20 +30,20 @@ struct IngressReporter {
     /// The writes to send now.
     ///
     /// `served` has the keys of the served Ingresses.
-    mutating func dueReports(
+    mutating func dueWrites(
         served: [String],
         writes: [any PendingWrite],
         diagnostics: [FragmentError],
         in objects: KubernetesObjects
     )
-        -> [Report]
+        -> [APIWrite]
     {
         let now = ContinuousClock.now
         nextSendTimes = nextSendTimes.filter { $0.value > now }
         let addresses = self.addresses(in: objects)
         let statuses = addresses.isEmpty ? [] : served.compactMap { Self.status(of: objects.ingresses[$0], addresses) }
         let time = Self.time
-        let others = writes.compactMap { $0.report(in: objects, at: time) }
+        let others = writes.compactMap { $0.apiWrite(in: objects, at: time) }
         var ids: Set<String> = []
         return (statuses + others + diagnostics.compactMap { event(of: $0, in: objects) }).filter {
             nextSendTimes[$0.id] == nil && ids.insert($0.id).inserted
@@ -51,7 +51,7 @@ struct IngressReporter {
     }
 
     /// Sends a write and returns the error, if any.
-    mutating func send(_ report: Report, to server: KubernetesClient) async -> APIFailure? {
+    mutating func send(_ report: APIWrite, to server: KubernetesClient) async -> APIFailure? {
         nextSendTimes[report.id] = .now + report.resendInterval
         do throws(APIFailure) {
             try await server.write(report.method, report.path, report.body)
@@ -74,10 +74,10 @@ struct IngressReporter {
         return Set(texts).sorted().map { IPAddress($0) == nil ? .init(hostname: $0) : .init(ip: $0) }
     }
 
-    private static func status(of ingress: Ingress?, _ addresses: [LoadBalancerStatus.Address]) -> Report? {
+    private static func status(of ingress: Ingress?, _ addresses: [LoadBalancerStatus.Address]) -> APIWrite? {
         guard let ingress, ingress.status?.addresses != addresses else { return nil }
         let texts = addresses.compactMap { $0.ip ?? $0.hostname }
-        return Report(
+        return APIWrite(
             id: "\(ingress.metadata.uid ?? ingress.metadata.key) \(texts.joined(separator: " "))",
             method: "PATCH",
             path: "\(Ingress.path(in: ingress.metadata.namespace))/\(ingress.metadata.name)/status",
@@ -119,7 +119,7 @@ struct IngressReporter {
         }
     }
 
-    private func event(of diagnostic: FragmentError, in objects: KubernetesObjects) -> Report? {
+    private func event(of diagnostic: FragmentError, in objects: KubernetesObjects) -> APIWrite? {
         let (object, version, kind) = Self.object(diagnostic.origin, in: objects)
         guard let object, let namespace = object.namespace else { return nil }
         let message = diagnostic.userMessage
@@ -139,7 +139,7 @@ struct IngressReporter {
             lastTimestamp: now
         )
         let path = "/api/v1/namespaces/\(namespace)/events"
-        return Report(id: name, method: "POST", path: path, body: event, resendInterval: Self.eventInterval)
+        return APIWrite(id: name, method: "POST", path: path, body: event, resendInterval: Self.eventInterval)
     }
 }
 

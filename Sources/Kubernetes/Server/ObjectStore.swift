@@ -8,7 +8,7 @@ final class ObjectStore: Sendable {
         /// Whether the objects were copied from another member.
         var isCopied = false
         /// The reason why the watch is failing, if any.
-        var problem: String?
+        var watchError: String?
         /// The error if an optional kind is not installed or is forbidden.
         var rejection: APIFailure?
     }
@@ -27,16 +27,16 @@ final class ObjectStore: Sendable {
     func replace<Object: APIObject>(_ all: [Object], isFromServer: Bool) {
         state.withLock { state in
             var kind = state.kinds[Object.resource.name] ?? SyncState()
-            guard isFromServer || !kind.wasSynced || kind.isCopied || kind.problem != nil else { return }
+            guard isFromServer || !kind.wasSynced || kind.isCopied || kind.watchError != nil else { return }
             (kind.wasSynced, kind.isCopied) = (true, !isFromServer)
-            if isFromServer { (kind.problem, kind.rejection) = (nil, nil) }
+            if isFromServer { (kind.watchError, kind.rejection) = (nil, nil) }
             state.kinds[Object.resource.name] = kind
             state.objects.replace(all)
         }
     }
 
-    func record(problem: String?, of kind: String) {
-        state.withLock { $0.kinds[kind, default: SyncState()].problem = problem }
+    func record(watchError: String?, of kind: String) {
+        state.withLock { $0.kinds[kind, default: SyncState()].watchError = watchError }
     }
 
     /// Marks an optional kind as unavailable.
@@ -47,11 +47,11 @@ final class ObjectStore: Sendable {
     }
 
     /// The errors of unavailable optional kinds, by kind.
-    var rejections: [String: APIFailure] { state.withLock { $0.kinds.compactMapValues(\.rejection) } }
+    var unavailableKindErrors: [String: APIFailure] { state.withLock { $0.kinds.compactMapValues(\.rejection) } }
 
     func isCopied(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.isCopied == true } }
 
-    func hasProblem(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.problem != nil } }
+    func hasWatchError(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.watchError != nil } }
 
     /// Whether each of these kinds has been listed at least once.
     func hasSynced(_ kinds: [String]) -> Bool {
@@ -61,12 +61,12 @@ final class ObjectStore: Sendable {
     /// Whether all these kinds are in sync through a working watch on the API server.
     func isLive(_ kinds: [String]) -> Bool {
         state.withLock { state in
-            kinds.allSatisfy { state.kinds[$0].map { $0.wasSynced && !$0.isCopied && $0.problem == nil } ?? false }
+            kinds.allSatisfy { state.kinds[$0].map { $0.wasSynced && !$0.isCopied && $0.watchError == nil } ?? false }
         }
     }
 
     /// The first watch error in order of kind, so that the message is stable.
-    var problem: String? {
-        state.withLock { $0.kinds.sorted { $0.key < $1.key }.lazy.compactMap(\.value.problem).first }
+    var watchError: String? {
+        state.withLock { $0.kinds.sorted { $0.key < $1.key }.lazy.compactMap(\.value.watchError).first }
     }
 }

@@ -15,11 +15,11 @@ protocol ResourceWatch: Sendable {
     /// Lists and watches until cancelled, retrying after any error.
     func run(_ server: KubernetesClient) async
     /// A page of objects for another member, starting after `key`.
-    func page(after key: String) -> [UInt8]?
+    func encodePage(after key: String) -> [UInt8]?
     /// Copies all objects from a member, page by page.
     ///
     /// Returns false if the member stops responding.
-    func copy(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool
+    func copyFromMember(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool
 }
 
 struct ObjectWatch<Object: APIObject>: ResourceWatch {
@@ -110,7 +110,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
             } catch {
                 // The resourceVersion is too old or too new for the server. Both are normal, and a relist fixes them.
                 if error.status == 410 || error.status == 504 { version = nil }
-                if error.status != 410 { store.record(problem: error.message, of: name) }
+                if error.status != 410 { store.record(watchError: error.message, of: name) }
             }
             // Back off if the attempt ended quickly.
             backoff = .now - began > Self.maxBackoff ? .milliseconds(250) : min(backoff * 2, Self.maxBackoff)
@@ -121,9 +121,9 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
     /// Applies events until the server ends the watch, and updates `version` to the last one.
     private func watch(_ server: KubernetesClient, from version: inout String?) async throws(APIFailure) {
         // Probe the server first, because an idle watch does not show that it has recovered.
-        if store.hasProblem(name) {
+        if store.hasWatchError(name) {
             _ = try await server.send("GET", path("limit=1"))
-            store.record(problem: nil, of: name)
+            store.record(watchError: nil, of: name)
         }
         let seconds = Int.random(in: 60...90)
         let events = EventParser(store: store, version: version ?? "")
@@ -211,7 +211,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
     /// Encodes the objects after `key` in key order.
     ///
     /// An empty page marks the end.
-    func page(after key: String) -> [UInt8]? {
+    func encodePage(after key: String) -> [UInt8]? {
         let table = store.objects[keyPath: Object.table]
         var page = Array("[".utf8)
         for key in table.keys.filter({ $0 > key }).sorted() where page.count < Self.pageSize {
@@ -221,7 +221,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         return page + "]".utf8
     }
 
-    func copy(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool {
+    func copyFromMember(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool {
         var objects: [Object] = []
         while let bytes = await fetchPage(objects.last?.metadata.key ?? ""),
             let page = try? JSONDecoder().decode([Object].self, from: Data(bytes))

@@ -3,11 +3,11 @@ protocol PendingWrite: Sendable {
     /// The request to send, if any.
     ///
     /// `time` is the current time in RFC 3339 format.
-    func report(in objects: KubernetesObjects, at time: String) -> IngressReporter.Report?
+    func apiWrite(in objects: KubernetesObjects, at time: String) -> IngressReporter.APIWrite?
 }
 
-extension IngressReporter.Report: PendingWrite {
-    func report(in objects: KubernetesObjects, at time: String) -> Self? { self }
+extension IngressReporter.APIWrite: PendingWrite {
+    func apiWrite(in objects: KubernetesObjects, at time: String) -> Self? { self }
 }
 
 /// The status computed for one generation of a Gateway API object.
@@ -27,12 +27,12 @@ struct StatusWrite<Kind: GatewayKind>: PendingWrite {
         private enum CodingKeys: String, CodingKey { case metadata, status }
     }
 
-    func report(in objects: KubernetesObjects, at time: String) -> IngressReporter.Report? {
+    func apiWrite(in objects: KubernetesObjects, at time: String) -> IngressReporter.APIWrite? {
         let stamp = StatusStamp(controller: controller, generation: metadata.generation, time: time)
         guard let object = objects[keyPath: Kind.table][metadata.key], object.metadata == metadata,
             let version = object.version, let next = status.replacing(object.status, with: stamp)
         else { return nil }
-        return IngressReporter.Report(
+        return IngressReporter.APIWrite(
             id: "\(object.origin) \(version)",
             method: "PATCH",
             path: "\(GatewayObject<Kind>.path(in: metadata.namespace))/\(metadata.name)/status",

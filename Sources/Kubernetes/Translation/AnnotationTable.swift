@@ -101,7 +101,10 @@ enum AnnotationTable {
             "enable-modsecurity modsecurity-snippet",
             .failsClosed("Apus has no ModSecurity; remove the annotation if the site can run without it")
         ),
-        ("auth-snippet auth-proxy-set-headers", .failsClosed("custom auth requests are not supported; remove the annotation")),
+        (
+            "auth-snippet auth-proxy-set-headers",
+            .failsClosed("custom auth requests are not supported; remove the annotation")
+        ),
         (
             "ssl-passthrough",
             .failsClosed("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")

@@ -6,23 +6,23 @@ final class IngressAnnotations {
     static let prefix = "nginx.ingress.kubernetes.io/"
     static let classKey = "kubernetes.io/ingress.class"
     /// Prefixes of similar annotations that ingress-nginx does not read.
-    private static let foreignPrefixes = ["ingress.kubernetes.io/", "nginx.org/"]
+    private static let otherControllerPrefixes = ["ingress.kubernetes.io/", "nginx.org/"]
 
     private let origin: String
-    private let all: [String: String]
+    private let valuesByKey: [String: String]
     /// Defaults from the ConfigMap.
     private let defaults: [String: String]
     private(set) var diagnostics: [FragmentError] = []
     /// Whether all routes are disabled because an access rule cannot be applied.
     private(set) var isDisabled = false
 
-    init(_ all: [String: String], of origin: String, defaults: [String: String]) {
-        (self.all, self.origin, self.defaults) = (all, origin, defaults)
+    init(_ valuesByKey: [String: String], of origin: String, defaults: [String: String]) {
+        (self.valuesByKey, self.origin, self.defaults) = (valuesByKey, origin, defaults)
     }
 
     /// Whether an annotation is relevant to an Ingress controller.
     static func isRelevant(_ key: String) -> Bool {
-        key == classKey || key.hasPrefix(prefix) || foreignPrefixes.contains(where: key.hasPrefix)
+        key == classKey || key.hasPrefix(prefix) || otherControllerPrefixes.contains(where: key.hasPrefix)
             || key.hasPrefix("cert-manager.io/") || key == "kubernetes.io/tls-acme"
     }
 
@@ -30,7 +30,7 @@ final class IngressAnnotations {
     ///
     /// Nil if it is missing or empty.
     func explicitValue(_ name: String) -> String? {
-        (all[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 }
+        (valuesByKey[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 }
     }
 
     subscript(name: String) -> String? { explicitValue(name) ?? defaults[name] }
@@ -93,8 +93,8 @@ final class IngressAnnotations {
 
     /// Reports unsupported and unknown annotations.
     func reportUnsupported() {
-        for (key, value) in all.sorted(by: { $0.key < $1.key }) {
-            if Self.foreignPrefixes.contains(where: key.hasPrefix) {
+        for (key, value) in valuesByKey.sorted(by: { $0.key < $1.key }) {
+            if Self.otherControllerPrefixes.contains(where: key.hasPrefix) {
                 warn(key, "has no effect, as in ingress-nginx, whose annotations begin with \(Self.prefix)")
             }
             guard key.hasPrefix(Self.prefix) else { continue }

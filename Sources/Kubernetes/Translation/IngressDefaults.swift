@@ -5,7 +5,7 @@ import Import
 /// The defaults for all Ingresses from the ingress-nginx ConfigMap.
 struct IngressDefaults: Equatable, Sendable {
     /// Keys that provide the default for the annotation of the same name.
-    private static let annotations: Set<String> = [
+    private static let annotationDefaultKeys: Set<String> = [
         "proxy-body-size", "proxy-connect-timeout", "proxy-read-timeout", "proxy-send-timeout",
         "proxy-request-buffering",
         "proxy-next-upstream", "proxy-next-upstream-tries", "ssl-redirect", "force-ssl-redirect", "load-balance",
@@ -21,7 +21,7 @@ struct IngressDefaults: Equatable, Sendable {
         "use-forwarded-headers", "enable-real-ip", "use-proxy-protocol", "proxy-real-ip-cidr",
     ]
     /// Keys that are safe to ignore.
-    private static let unneeded: Set<String> = [
+    private static let ignoredKeys: Set<String> = [
         "allow-snippet-annotations", "annotations-risk-level", "strict-validate-path-type",
         "compute-full-forwarded-for",
         "server-tokens", "proxy-buffer-size", "proxy-buffers-number", "proxy-buffering", "client-body-buffer-size",
@@ -32,7 +32,7 @@ struct IngressDefaults: Equatable, Sendable {
         "enable-modsecurity", "block-user-agents", "block-referers", "global-auth-snippet",
     ]
     /// The equivalent apus.yaml setting for each key.
-    private static let fileKeys = [
+    private static let equivalentSettings = [
         "ssl-protocols": "tls.minimum_version of the listener", "ssl-ciphers": "tls.ciphers of the listener",
         "keep-alive": "timeouts.idle of the listener", "use-http2": "http2 of the listener",
         "large-client-header-buffers": "limits.header_size of the listener", "log-format-upstream": "log.access.format",
@@ -47,12 +47,12 @@ struct IngressDefaults: Equatable, Sendable {
     init() {}
 
     init(_ data: [String: String]) {
-        values = data.filter { Self.annotations.contains($0.key) || Self.globalKeys.contains($0.key) }
+        values = data.filter { Self.annotationDefaultKeys.contains($0.key) || Self.globalKeys.contains($0.key) }
             .mapValues(\.trimmed).filter { !$0.value.isEmpty }
-        unsupportedAccessKey = data.keys.sorted().first { Self.restricts($0, data[$0] ?? "") }
+        unsupportedAccessKey = data.keys.sorted().first { Self.isAccessRestriction($0, data[$0] ?? "") }
     }
 
-    private static func restricts(_ key: String, _ value: String) -> Bool {
+    private static func isAccessRestriction(_ key: String, _ value: String) -> Bool {
         guard !value.trimmed.isEmpty, IngressAnnotations.bool(value) != false else { return false }
         return key.hasSuffix("-snippet") && !unsupportedAccessKeys.contains(key)
             ? NginxFragment.snippet(value)?.restrictsAccess ?? true : unsupportedAccessKeys.contains(key)
@@ -65,11 +65,12 @@ struct IngressDefaults: Equatable, Sendable {
         let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
         let reader = IngressAnnotations([:], of: origin, defaults: data)
         for key in data.keys.sorted()
-        where ![annotations, globalKeys, trustedProxyKeys, unneeded].contains(where: { $0.contains(key) }) {
-            if restricts(key, data[key] ?? "") {
+        where ![annotationDefaultKeys, globalKeys, trustedProxyKeys, ignoredKeys].contains(where: { $0.contains(key) })
+        {
+            if isAccessRestriction(key, data[key] ?? "") {
                 reader.failClosed(key, "is an unsupported access restriction; remove the key from the ConfigMap")
             } else {
-                reader.warn(key, "has no effect" + (fileKeys[key].map { "; set \($0) in apus.yaml" } ?? ""))
+                reader.warn(key, "has no effect" + (equivalentSettings[key].map { "; set \($0) in apus.yaml" } ?? ""))
             }
         }
         let named = reader.list("proxy-real-ip-cidr")
@@ -81,7 +82,7 @@ struct IngressDefaults: Equatable, Sendable {
         }
         var settings = Settings()
         if !proxySettings.isEmpty { for name in listeners { settings[["listeners", name]] = .mapping(proxySettings) } }
-        var fragment = ConfigurationFragment(origin: origin, created: 0, settings: settings)
+        var fragment = ConfigurationFragment(origin: origin, creationTime: 0, settings: settings)
         (fragment.source, fragment.isOperatorOwned) = (.kubernetes, true)
         return (fragment, reader.diagnostics)
     }

@@ -8,11 +8,11 @@ struct IngressHost: Sendable {
         /// Whether the claim comes from an annotation instead of a rule.
         let isAlias: Bool
         let hasTLS: Bool
-        let hasRoot: Bool
+        let hasRootPath: Bool
 
         init(_ host: String, by served: ServedIngress, isAlias: Bool) {
             (self.served, self.isAlias, hasTLS) = (served, isAlias, served.tls(for: host) != nil)
-            hasRoot = served.paths.contains { $0.host == (isAlias ? served.hosts[0] : host) && $0.isRoot }
+            hasRootPath = served.paths.contains { $0.host == (isAlias ? served.hosts[0] : host) && $0.isRoot }
         }
 
         /// Rules precede aliases, regardless of age.
@@ -24,31 +24,31 @@ struct IngressHost: Sendable {
     /// The host-wide settings.
     struct Summary: Equatable {
         /// The first permitted claim, if any.
-        var first: Claim?
+        var firstClaim: Claim?
         /// The namespace that controls host-wide settings: that of the first claim, or of an exclusive wildcard.
-        var owner: String?
+        var ownerNamespace: String?
         /// The owner's oldest Ingresses with `tls`, with an unsupported host-wide restriction, and with a
         /// `defaultBackend`.
-        var secured: ServedIngress?
+        var tlsIngress: ServedIngress?
         var disabledBy: ServedIngress?
-        var fallback: ServedIngress?
+        var defaultBackendIngress: ServedIngress?
         /// The namespaces whose Ingresses turn the host's paths into regexes.
         var regexNamespaces: Set<String> = []
-        var hasRoot = false
+        var hasRootPath = false
 
         /// Only the details that affect one Ingress, so that a change retranslates few Ingresses.
         func hostInfo(for served: ServedIngress, hasTLS: Bool) -> IngressHostInfo {
             IngressHostInfo(
-                isFirst: first?.served.key == served.key,
-                tlsOwner: hasTLS && owner != served.namespace ? owner : nil,
-                isSecured: secured != nil,
-                hasCertificate: secured?.key == served.key,
+                isOldest: firstClaim?.served.key == served.key,
+                tlsOwner: hasTLS && ownerNamespace != served.namespace ? ownerNamespace : nil,
+                isSecured: tlsIngress != nil,
+                hasCertificate: tlsIngress?.key == served.key,
                 disabledBy: disabledBy?.key,
-                hasFallback: fallback != nil,
-                isFallback: fallback?.key == served.key,
+                hasFallback: defaultBackendIngress != nil,
+                isFallback: defaultBackendIngress?.key == served.key,
                 usesRegex: !regexNamespaces.isEmpty,
                 namespaceUsesRegex: regexNamespaces.contains(served.namespace),
-                hasRoot: hasRoot
+                hasRootPath: hasRootPath
             )
         }
     }
@@ -70,22 +70,22 @@ struct IngressHost: Sendable {
     mutating func summarize(isExclusive: Bool, wildcard: Claim?) {
         var summary = Summary()
         if isExclusive, let wildcard, let first = claims.first, wildcard < first {
-            summary.owner = wildcard.served.namespace
+            summary.ownerNamespace = wildcard.served.namespace
         }
         for claim in claims {
-            guard !claim.isAlias || summary.first == nil else { break }
+            guard !claim.isAlias || summary.firstClaim == nil else { break }
             let served = claim.served
-            summary.owner = summary.owner ?? served.namespace
-            if summary.owner == served.namespace {
-                summary.first = summary.first ?? claim
-                if claim.hasTLS { summary.secured = summary.secured ?? served }
+            summary.ownerNamespace = summary.ownerNamespace ?? served.namespace
+            if summary.ownerNamespace == served.namespace {
+                summary.firstClaim = summary.firstClaim ?? claim
+                if claim.hasTLS { summary.tlsIngress = summary.tlsIngress ?? served }
                 if served.disablesHosts { summary.disabledBy = summary.disabledBy ?? served }
-                if served.hasDefaultBackend { summary.fallback = summary.fallback ?? served }
+                if served.hasDefaultBackend { summary.defaultBackendIngress = summary.defaultBackendIngress ?? served }
             } else if isExclusive {
                 continue
             }
             if served.usesRegex { summary.regexNamespaces.insert(served.namespace) }
-            summary.hasRoot = summary.hasRoot || claim.hasRoot
+            summary.hasRootPath = summary.hasRootPath || claim.hasRootPath
         }
         self.summary = summary
     }
@@ -94,7 +94,7 @@ struct IngressHost: Sendable {
 /// The state of a shared host, as it affects one Ingress.
 struct IngressHostInfo: Equatable, Sendable {
     /// Whether this Ingress is the oldest on the host.
-    var isFirst: Bool
+    var isOldest: Bool
     /// The namespace that claimed the host first, if that overrides this Ingress's `tls`.
     var tlsOwner: String?
     /// Whether any Ingress has `tls` for the host, and whether this one provides the certificate.
@@ -109,5 +109,5 @@ struct IngressHostInfo: Equatable, Sendable {
     var usesRegex: Bool
     var namespaceUsesRegex: Bool
     /// Whether the host has a catch-all path.
-    var hasRoot: Bool
+    var hasRootPath: Bool
 }

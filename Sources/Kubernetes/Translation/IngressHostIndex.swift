@@ -16,12 +16,12 @@ struct IngressHostIndex: Sendable {
     private let defaults: IngressDefaults
     private var hosts: [String: IngressHost] = [:]
     /// The primary and canary Ingresses for each path, oldest first.
-    private var primaries: [HostPath: [ServedIngress]] = [:]
+    private var primariesByPath: [HostPath: [ServedIngress]] = [:]
     private var canaries: [HostPath: [ServedIngress]] = [:]
     /// The keys of the Ingresses that use an auth URL, by its host and then its target.
     private var authURLUsers: [String: [String: Set<String>]] = [:]
     /// The hosts that changed since the last ``recompute()``.
-    private var changed: Set<String> = []
+    private var changedHosts: Set<String> = []
 
     init(source: KubernetesSource, defaults: IngressDefaults) { (self.source, self.defaults) = (source, defaults) }
 
@@ -37,12 +37,12 @@ struct IngressHostIndex: Sendable {
             if served.isCanary {
                 insert(&canaries[hostPath, default: []])
             } else {
-                insert(&primaries[hostPath, default: []])
+                insert(&primariesByPath[hostPath, default: []])
             }
         }
-        for (host, use) in Self.uses(of: served) {
+        for (host, use) in Self.hostClaims(of: served) {
             hosts[host, default: IngressHost()].insert(use)
-            changed.insert(host)
+            changedHosts.insert(host)
         }
         if let url = authEndpoint(of: served) {
             authURLUsers[url.host, default: [:]][url.path, default: []].insert(served.key)
@@ -56,11 +56,11 @@ struct IngressHostIndex: Sendable {
                 list?.removeAll { $0 === served }
                 if list?.isEmpty == true { list = nil }
             }
-            if served.isCanary { remove(&canaries[hostPath]) } else { remove(&primaries[hostPath]) }
+            if served.isCanary { remove(&canaries[hostPath]) } else { remove(&primariesByPath[hostPath]) }
         }
-        for (host, use) in Self.uses(of: served) {
+        for (host, use) in Self.hostClaims(of: served) {
             hosts[host]?.remove(use)
-            changed.insert(host)
+            changedHosts.insert(host)
         }
         guard let url = authEndpoint(of: served) else { return }
         authURLUsers[url.host]?[url.path]?.remove(served.key)
@@ -77,7 +77,7 @@ struct IngressHostIndex: Sendable {
                 let longest = longestPath(for: HostPath(host: hostPath.host, path: target), in: served.namespace)
                 return longest?.path.text.count ?? 0 <= hostPath.path.count
             }
-            return ((served.isCanary ? primaries[hostPath] : canaries[hostPath]) ?? []).map(\.key)
+            return ((served.isCanary ? primariesByPath[hostPath] : canaries[hostPath]) ?? []).map(\.key)
                 + asking.flatMap(\.value)
         }
     }
@@ -86,30 +86,30 @@ struct IngressHostIndex: Sendable {
     ///
     /// Returns the keys of the affected Ingresses.
     mutating func recompute() -> Set<String> {
-        var (affected, others) = (Set<String>(), changed.filter { !$0.hasPrefix("*") })
+        var (affected, others) = (Set<String>(), changedHosts.filter { !$0.hasPrefix("*") })
         var wildcards: Set<String> = []
-        for wildcard in changed.subtracting(others) {
-            let first = hosts[wildcard]?.summary.first
+        for wildcard in changedHosts.subtracting(others) {
+            let first = hosts[wildcard]?.summary.firstClaim
             recompute(wildcard, affected: &affected)
-            if hosts[wildcard]?.summary.first != first { wildcards.insert(wildcard) }
+            if hosts[wildcard]?.summary.firstClaim != first { wildcards.insert(wildcard) }
         }
         if source.hasExclusiveHosts, !wildcards.isEmpty {
             others.formUnion(hosts.keys.filter { wildcards.contains(Self.wildcard(above: $0)) })
         }
         for host in others { recompute(host, affected: &affected) }
-        changed = []
+        changedHosts = []
         return affected
     }
 
     private mutating func recompute(_ name: String, affected: inout Set<String>) {
         guard var host = hosts.removeValue(forKey: name) else { return }
         let before = host.summary
-        let wildcard = name.isEmpty ? nil : hosts[Self.wildcard(above: name)]?.summary.first
+        let wildcard = name.isEmpty ? nil : hosts[Self.wildcard(above: name)]?.summary.firstClaim
         host.summarize(isExclusive: source.hasExclusiveHosts, wildcard: wildcard)
         if !host.claims.isEmpty { hosts[name] = host }
         let after = host.summary
         guard before != after else { return }
-        let hasOtherOwner = before.owner != after.owner
+        let hasOtherOwner = before.ownerNamespace != after.ownerNamespace
         if hasOtherOwner { for keys in (authURLUsers[name] ?? [:]).values { affected.formUnion(keys) } }
         for use in host.claims {
             if hasOtherOwner, source.hasExclusiveHosts {
@@ -122,7 +122,7 @@ struct IngressHostIndex: Sendable {
         }
     }
 
-    private static func uses(of served: ServedIngress) -> [(host: String, use: IngressHost.Claim)] {
+    private static func hostClaims(of served: ServedIngress) -> [(host: String, use: IngressHost.Claim)] {
         guard !served.isCanary else { return [] }
         return served.hosts.map { ($0, IngressHost.Claim($0, by: served, isAlias: false)) }
             + Set(served.extraHosts).map { ($0, IngressHost.Claim($0, by: served, isAlias: true)) }
@@ -146,7 +146,7 @@ struct IngressHostIndex: Sendable {
 
     /// The other namespace that owns the host exclusively, or nil if this namespace may use it.
     private func otherOwner(of host: String, than namespace: String) -> String? {
-        let owner = source.hasExclusiveHosts ? hosts[host]?.summary.owner : nil
+        let owner = source.hasExclusiveHosts ? hosts[host]?.summary.ownerNamespace : nil
         return owner == namespace ? nil : owner
     }
 
@@ -166,7 +166,7 @@ struct IngressHostIndex: Sendable {
             context.deniedHosts[host] = otherOwner(of: host, than: served.namespace)
             if context.deniedHosts[host] == nil { note(host) }
         }
-        for alias in served.extraHosts where hosts[alias]?.summary.first?.served.key == served.key { note(alias) }
+        for alias in served.extraHosts where hosts[alias]?.summary.firstClaim?.served.key == served.key { note(alias) }
         var seen: Set<String> = []
         context.canaries = Self.hostPaths(of: served).filter { context.deniedHosts[$0.host] == nil }
             .flatMap { canaries[$0] ?? [] }
@@ -180,7 +180,9 @@ struct IngressHostIndex: Sendable {
     /// The oldest Ingress in the namespace that has the path and may use its host.
     private func path(at hostPath: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
     {
-        guard let all = primaries[hostPath], otherOwner(of: hostPath.host, than: namespace) == nil else { return nil }
+        guard let all = primariesByPath[hostPath], otherOwner(of: hostPath.host, than: namespace) == nil else {
+            return nil
+        }
         for served in all where served.namespace == namespace {
             guard let path = served.paths.first(where: { $0.host == hostPath.host && $0.text == hostPath.path }) else {
                 continue
@@ -205,9 +207,9 @@ struct IngressHostIndex: Sendable {
 
     /// The Service behind a URL, if `served` may use it and its Ingress forwards requests unchanged.
     private func service(at url: HostPath, for served: ServedIngress) -> ServicePort? {
-        guard let owner = hosts[url.host]?.summary.owner else { return nil }
+        guard let owner = hosts[url.host]?.summary.ownerNamespace else { return nil }
         // Other namespaces with a path on that host must not be able to hijack authentication.
-        let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace
+        let namespace = served.authURL == nil || source.allowsExternalHost(url.host) ? owner : served.namespace
         guard let (other, path) = longestPath(for: url, in: namespace), other.key != served.key,
             other.passesRequestsUnchanged, let service = path.backend.service
         else { return nil }

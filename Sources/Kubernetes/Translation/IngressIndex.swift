@@ -33,7 +33,8 @@ struct IngressIndex: Sendable {
     }
 
     private func dependencies(of served: ServedIngress) -> [Dependency] {
-        served.services.map { .service(served.key(of: $0)) } + served.secrets.map { .secret(served.key(of: $0)) }
+        served.serviceNames.map { .service(served.key(of: $0)) }
+            + served.secretNames.map { .secret(served.key(of: $0)) }
     }
 }
 

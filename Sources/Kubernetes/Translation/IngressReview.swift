@@ -81,11 +81,11 @@ package struct IngressReview {
         var outcome = KubernetesTranslation()
         let (changes, listeners) = (ObjectChanges(affectsAll: true), IngressRouteBuilder.Listener.all(of: file))
         translator.translate(objects, after: changes, for: listeners, into: &outcome)
-        outcome.finish()
+        outcome.sortDiagnostics()
         let diagnostics =
             outcome.state.diagnostics + merger.merge(outcome.state.fragments, to: file, checkRegex: checkRegex).faults
         let byOrigin = Dictionary(grouping: diagnostics, by: \.origin)
-        let served = outcome.served.map { Finding(name: $0, diagnostics: byOrigin["ingress \($0)"] ?? []) }
+        let served = outcome.servedIngressKeys.map { Finding(name: $0, diagnostics: byOrigin["ingress \($0)"] ?? []) }
         let rest = skipped.map { key, reason in
             Finding(
                 name: key,

@@ -5,11 +5,11 @@ import Import
 /// The access rules and rate limits of an Ingress.
 struct IngressAccess {
     /// The denied networks.
-    var denied: [Setting] = []
+    var deniedNetworks: [Setting] = []
     /// The only networks allowed.
     ///
     /// Empty for no restriction.
-    var allowed: [Setting] = []
+    var allowedNetworks: [Setting] = []
     /// The route's authentication setting.
     var auth = Settings()
     /// Whether authentication comes from the ConfigMap instead of the Ingress.
@@ -29,18 +29,18 @@ struct IngressAccess {
             targets.map { target in
                 var route = target
                 guard route["respond"] == nil else { return route }
-                route.fill(from: keys)
-                route.fill(from: limits)
+                route.addMissingEntries(from: keys)
+                route.addMissingEntries(from: limits)
                 return route
             }
         }
         let auth = isACMEChallenge && isAuthGlobal ? Settings() : auth
-        let rejections = denied.isEmpty ? [] : [rejection(of: .list(denied))]
-        guard !allowed.isEmpty else { return rejections + guarded(by: auth) }
+        let rejections = deniedNetworks.isEmpty ? [] : [rejection(of: .list(deniedNetworks))]
+        guard !allowedNetworks.isEmpty else { return rejections + guarded(by: auth) }
         guard satisfiesAny, !auth.isEmpty else {
-            return rejections + [rejection(of: ["not": .list(allowed)])] + guarded(by: auth)
+            return rejections + [rejection(of: ["not": .list(allowedNetworks)])] + guarded(by: auth)
         }
-        let known: Setting = ["match": ["client": .list(allowed)]]
+        let known: Setting = ["match": ["client": .list(allowedNetworks)]]
         return rejections + guarded(by: known.settings) + guarded(by: auth)
     }
 }
@@ -49,11 +49,11 @@ extension IngressRouteBuilder {
     /// Reads all access rules.
     ///
     /// One that cannot be applied disables the Ingress.
-    func access() -> IngressAccess {
+    func readAccessRules() -> IngressAccess {
         var access = IngressAccess()
-        access.denied = networks("denylist-source-range") + networks("block-cidrs")
+        access.deniedNetworks = networks("denylist-source-range") + networks("block-cidrs")
         let isNew = annotations.explicitValue("allowlist-source-range") != nil
-        access.allowed = networks(isNew ? "allowlist-source-range" : "whitelist-source-range")
+        access.allowedNetworks = networks(isNew ? "allowlist-source-range" : "whitelist-source-range")
         access.satisfiesAny = annotations["satisfy"] == "any"
         access.auth["basic_auth"] = basicAuth
         access.isAuthGlobal = served.authURL == nil && access.auth.isEmpty
@@ -82,7 +82,10 @@ extension IngressRouteBuilder {
             )
         }
         if let key = context.defaults.unsupportedAccessKey {
-            annotations.failClosed("configmap", "the key \(key) cannot be applied; ask the Apus operator to remove it from the ConfigMap")
+            annotations.failClosed(
+                "configmap",
+                "the key \(key) cannot be applied; ask the Apus operator to remove it from the ConfigMap"
+            )
         }
         checkRewrite()
         return access
@@ -111,14 +114,19 @@ extension IngressRouteBuilder {
     /// Checks that a Secret is in the Ingress's namespace, and disables the Ingress if not.
     func isInSameNamespace(_ name: String, of annotation: String) -> Bool {
         let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
-        if !isOwn { annotations.failClosed(annotation, "names another namespace; copy the Secret into the Ingress's namespace") }
+        if !isOwn {
+            annotations.failClosed(annotation, "names another namespace; copy the Secret into the Ingress's namespace")
+        }
         return isOwn
     }
 
     private var basicAuth: Setting? {
         guard let type = annotations["auth-type"] else { return nil }
         guard type == "basic", let name = annotations["auth-secret"] else {
-            annotations.failClosed("auth-type", "must be 'basic', with a Secret in auth-secret; correct the annotations")
+            annotations.failClosed(
+                "auth-type",
+                "must be 'basic', with a Secret in auth-secret; correct the annotations"
+            )
             return nil
         }
         guard isInSameNamespace(name, of: "auth-secret"), let secrets = context.secrets else { return nil }
@@ -133,7 +141,10 @@ extension IngressRouteBuilder {
             }
         }
         guard !users.isEmpty else {
-            annotations.failClosed("auth-secret", "the Secret is missing, or has no users in its 'auth' key; create the Secret with users")
+            annotations.failClosed(
+                "auth-secret",
+                "the Secret is missing, or has no users in its 'auth' key; create the Secret with users"
+            )
             return nil
         }
         var keys = Settings()
@@ -205,7 +216,10 @@ extension IngressRouteBuilder {
             if rates.isEmpty {
                 limits["rate_limit"] = .mapping(global)
             } else {
-                annotations.warn("global-rate-limit", "has no effect: limit-rps and limit-rpm already apply cluster-wide")
+                annotations.warn(
+                    "global-rate-limit",
+                    "has no effect: limit-rps and limit-rpm already apply cluster-wide"
+                )
             }
         }
         return limits
@@ -222,7 +236,7 @@ extension IngressRouteBuilder {
         var limit = Settings()
         (limit["requests"], limit["per"]) = ("\(count)", .text(String(window.output)))
         limit["key"] = annotations.read("global-rate-limit-key", expecting: "variables such as $http_x_api_key") {
-            NginxFragment.key($0).map(Setting.text)
+            NginxFragment.hashKey($0).map(Setting.text)
         }
         let except = networks("global-rate-limit-ignored-cidrs")
         if !except.isEmpty { limit["except"] = .list(except) }

@@ -13,7 +13,7 @@ extension IngressRouteBuilder {
     func proxySettings() -> Settings {
         checkProtocol()
         var route = Settings()
-        let size = annotations.read("proxy-body-size", expecting: "a size such as 8m, or 0", NginxFragment.size)
+        let size = annotations.read("proxy-body-size", expecting: "a size such as 8m, or 0", NginxFragment.parseSize)
         route["limits"] = size.map { ["body_size": $0 == 0 ? "unlimited" : "\($0)B"] } ?? Self.defaultLimits
         route["request_headers"] = Self.requestHeaders
         if let prefix = template("x-forwarded-prefix", hasGroups: true) {
@@ -101,7 +101,7 @@ extension IngressRouteBuilder {
                 return keys
             }
             annotations.reportError(name, "has an unsupported variable, so the routes return 503")
-            return Self.unavailable.settings
+            return Self.unavailableResponse.settings
         }
         return nil
     }
@@ -113,7 +113,7 @@ extension IngressRouteBuilder {
         var headers = Settings()
         for name in ["configuration-snippet", "server-snippet"] {
             guard let snippet = annotations[name].flatMap(NginxFragment.snippet) else { continue }
-            headers.fill(from: snippet.responseHeaders)
+            headers.addMissingEntries(from: snippet.responseHeaders)
             if !snippet.unsupportedDirectives.isEmpty, !snippet.restrictsAccess {
                 annotations.warn(name, "has no effect with \(snippet.unsupportedDirectives.joined(separator: ", "))")
             }

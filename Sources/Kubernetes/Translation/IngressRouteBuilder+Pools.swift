@@ -7,7 +7,7 @@ extension IngressRouteBuilder {
     ///
     /// All but the last have additional conditions.
     func targets(of path: ServedIngress.Path) -> [Setting] {
-        guard let main = pool(for: path, choosingBy: annotations) else { return [Self.unavailable] }
+        guard let main = pool(for: path, choosingBy: annotations) else { return [Self.unavailableResponse] }
         let canaries = context.canaries.lazy.compactMap { canary in canary.path(like: path).map { (canary, $0) } }
         guard let (canary, own) = canaries.first else { return [["pool": main]] }
         let rules = IngressAnnotations(canary.ingress.metadata.annotations ?? [:], of: canary.origin, defaults: [:])
@@ -55,13 +55,13 @@ extension IngressRouteBuilder {
             annotations.reportError("spec.rules", "the backend of \(path.text) is not a Service, so it returns 503")
             return nil
         }
-        let name = Self.shortened("\(prefix)\(service.name).\(service.port.text)", to: 64)
+        let name = Self.truncatedName("\(prefix)\(service.name).\(service.port.text)", to: 64)
         guard ports[name] == nil else { return .text(name) }
-        check(service)
+        checkService(service)
         var pool = connectionSettings
         if usesBackendTLS { tlsPools.append(name) }
-        pool.fill(from: Self.balancing(by: rules))
-        pool["sticky"] = sticky(by: rules["affinity"] == nil ? annotations : rules, for: service)
+        pool.addMissingEntries(from: Self.balancingSettings(by: rules))
+        pool["sticky"] = stickySetting(by: rules["affinity"] == nil ? annotations : rules, for: service)
         pools[[name]] = .mapping(pool)
         ports[name] = ServicePort(
             service: "\(served.namespace)/\(service.name)",
@@ -73,14 +73,14 @@ extension IngressRouteBuilder {
     }
 
     /// Reports why a Service cannot have backends, if so.
-    private func check(_ wanted: Ingress.Service) {
+    private func checkService(_ wanted: Ingress.Service) {
         guard let services = context.services else { return }
         let subject = "service \(wanted.name)"
         guard let service = services[wanted.name] else {
             return annotations.warn(subject, "is not in this namespace, so its requests get 503")
         }
         if let host = service.externalHost {
-            guard !source.allows(host) else { return }
+            guard !source.allowsExternalHost(host) else { return }
             annotations.reportError(subject, "points to \(host), which the operator has not added to external_hosts")
         } else if service.port(wanted.port) == nil {
             annotations.warn(subject, "has no port \(wanted.port.text), so its requests get 503")
@@ -93,7 +93,7 @@ extension IngressRouteBuilder {
     ///
     /// `isFromOperator`: Whether the URL comes from the ConfigMap, which may name any host.
     func addPool(_ name: String, at url: ServiceURL, isFromOperator: Bool = false) -> Setting? {
-        let isAllowed = isFromOperator || source.allows(url.host)
+        let isAllowed = isFromOperator || source.allowsExternalHost(url.host)
         var pool = Settings()
         // ingress-nginx verifies no certificate either.
         if url.isSecure { pool["tls.verify"] = "false" }
@@ -114,7 +114,7 @@ extension IngressRouteBuilder {
     /// The pool's timeout, retry, protocol and TLS settings.
     private var connectionSettings: Settings {
         var pool = Settings()
-        pool["timeouts.connect"] = seconds("proxy-connect-timeout") ?? "5s"
+        pool["timeouts.connect"] = timeoutSetting("proxy-connect-timeout") ?? "5s"
         let read = annotations.integer("proxy-read-timeout", in: 1...1 << 31).map { min($0, 86_400) } ?? 60
         let send = annotations.integer("proxy-send-timeout", in: 1...1 << 31).map { min($0, 86_400) } ?? 60
         pool["timeouts.response"] = "\(read)s"
@@ -144,7 +144,7 @@ extension IngressRouteBuilder {
         trust.certificate = secret.certificate
         if verifiesBackends {
             trust.caCertificates = secret["ca.crt"] ?? []
-            trust.depth = annotations.integer("proxy-ssl-verify-depth", in: 0...100) ?? 1
+            trust.verifyDepth = annotations.integer("proxy-ssl-verify-depth", in: 0...100) ?? 1
         }
         return trust
     }
@@ -172,7 +172,7 @@ extension IngressRouteBuilder {
         }
     }
 
-    private func seconds(_ name: String) -> Setting? {
+    private func timeoutSetting(_ name: String) -> Setting? {
         annotations.integer(name, in: 1...1 << 31).map { "\(min($0, 86_400))s" }
     }
 
@@ -190,16 +190,17 @@ extension IngressRouteBuilder {
     }
 
     /// The balancing algorithm: cluster-wide least connections, unless annotations override it.
-    private static func balancing(by rules: IngressAnnotations) -> Settings {
+    private static func balancingSettings(by rules: IngressAnnotations) -> Settings {
         var pool = Settings()
         pool["algorithm"] = rules["load-balance"] == "round_robin" ? "round_robin" : "least_connections"
-        if let key = rules.read("upstream-hash-by", expecting: "variables such as $request_uri", NginxFragment.key) {
+        if let key = rules.read("upstream-hash-by", expecting: "variables such as $request_uri", NginxFragment.hashKey)
+        {
             (pool["algorithm"], pool["hash_key"]) = ("consistent_hash", .text(key))
         }
         return pool
     }
 
-    private func sticky(by rules: IngressAnnotations, for service: Ingress.Service) -> Setting? {
+    private func stickySetting(by rules: IngressAnnotations, for service: Ingress.Service) -> Setting? {
         guard rules.read("affinity", expecting: "cookie", { $0 == "cookie" ? $0 : nil }) != nil else { return nil }
         let own = Set(served.paths.filter { $0.backend.service == service }.map(\.text))
         let path = own.count == 1 && !served.usesRegex ? own.first : nil

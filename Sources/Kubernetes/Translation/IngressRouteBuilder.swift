@@ -23,7 +23,7 @@ final class IngressRouteBuilder {
     var ports: [String: ServicePort] = [:]
     /// The pools for the Ingress's paths that use TLS.
     var tlsPools: [String] = []
-    private var writtenPaths: [String: String] = [:]
+    private var originalPaths: [String: String] = [:]
 
     var served: ServedIngress { context.served }
 
@@ -41,7 +41,10 @@ final class IngressRouteBuilder {
         var settings = Settings()
         if served.isCanary {
             if !context.hasPrimary {
-                annotations.reportError("canary", "no other Ingress in this namespace has the same host and path as this canary")
+                annotations.reportError(
+                    "canary",
+                    "no other Ingress in this namespace has the same host and path as this canary"
+                )
             }
         } else {
             let routes = self.routes()
@@ -52,11 +55,18 @@ final class IngressRouteBuilder {
         }
         if annotations.isDisabled { (pools, ports) = (Settings(), [:]) }
         if !pools.isEmpty { settings["pools"] = .mapping(pools) }
-        var fragment = ConfigurationFragment(origin: served.origin, created: served.created, settings: settings)
+        var fragment = ConfigurationFragment(
+            origin: served.origin,
+            creationTime: served.creationTime,
+            settings: settings
+        )
         // Namespaces contain no dots, so the scope is unique.
-        fragment.explicitScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
+        fragment.explicitPoolNameSuffix = Self.truncatedName(
+            "\(served.ingress.metadata.name).\(served.namespace)",
+            to: 128
+        )
         (fragment.source, fragment.sharesLimits) = (.kubernetes, true)
-        (fragment.backendLists, fragment.originalPaths) = (ports.mapValues(\.name), writtenPaths)
+        (fragment.backendLists, fragment.originalPaths) = (ports.mapValues(\.name), originalPaths)
         if let trust = backendTrust {
             for pool in tlsPools { fragment.backendTrust[pool] = trust }
         }
@@ -65,7 +75,7 @@ final class IngressRouteBuilder {
     }
 
     /// Truncates a name to `length` bytes, appending a hash to keep it unique.
-    static func shortened(_ name: String, to length: Int) -> String {
+    static func truncatedName(_ name: String, to length: Int) -> String {
         guard name.utf8.count > length else { return name }
         // Kubernetes names contain no underscore.
         return "\(name.prefix(length - 17))_\(String(HashMixer.hash(name), radix: 16))"
@@ -76,15 +86,19 @@ final class IngressRouteBuilder {
     /// A route's variants for plaintext and TLS listeners.
     ///
     /// Nil omits the route there.
-    private typealias Variants = (plain: Settings?, secure: Settings?)
+    private typealias RouteVariants = (plain: Settings?, secure: Settings?)
 
-    private func routes() -> [Variants] {
+    private func routes() -> [RouteVariants] {
         for (host, owner) in context.deniedHosts.sorted(by: { $0.key < $1.key }) {
             let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
             annotations.reportError("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
         }
-        let rules = RouteRules(access: access(), forwarding: proxySettings(), responseHeaders: responseHeaders())
-        var routes: [Variants] = []
+        let rules = RouteRules(
+            access: readAccessRules(),
+            forwarding: proxySettings(),
+            responseHeaders: responseHeaders()
+        )
+        var routes: [RouteVariants] = []
         for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
             guard host.isEmpty || NameSyntax.isDomain(String(host.trimmingPrefix("*."))) else {
                 annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
@@ -110,13 +124,13 @@ final class IngressRouteBuilder {
         var responseHeaders: (plain: Setting?, secure: Setting?)
     }
 
-    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: RouteRules) -> [Variants] {
+    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: RouteRules) -> [RouteVariants] {
         let whole = Self.match(host)
-        func both(_ route: Settings) -> Variants { (route, route) }
+        func both(_ route: Settings) -> RouteVariants { (route, route) }
         if host == served.wwwRedirectHost, !served.hosts.contains(host) {
             return [both(Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]]))]
         }
-        var routes: [Variants] = []
+        var routes: [RouteVariants] = []
         if let root = annotations.read("app-root", expecting: "a path", { $0.hasPrefix("/") && $0 != "/" ? $0 : nil }),
             let target = NginxFragment.redirect(to: root, status: 302, hasGroups: false)
         {
@@ -126,9 +140,11 @@ final class IngressRouteBuilder {
         }
         let named = served.hosts.contains(host) ? host : served.hosts[0]
         var paths = served.paths.filter { $0.host == named }
-        if !hostInfo.hasRoot, hostInfo.isFallback, let backend = served.ingress.spec.defaultBackend {
+        if !hostInfo.hasRootPath, hostInfo.isFallback, let backend = served.ingress.spec.defaultBackend {
             paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
-        } else if !hostInfo.hasRoot, !hostInfo.hasFallback, hostInfo.isFirst, !host.isEmpty, context.hasWildcardRoutes {
+        } else if !hostInfo.hasRootPath, !hostInfo.hasFallback, hostInfo.isOldest, !host.isEmpty,
+            context.hasWildcardRoutes
+        {
             routes.append(both(Self.route(whole, ["respond": ["status": 404]])))
         }
         for path in paths {
@@ -140,7 +156,9 @@ final class IngressRouteBuilder {
                 routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
             }
             let isClosed = annotations.isDisabled || hostInfo.disabledBy != nil
-            for route in isClosed ? [Self.route(match, Self.unavailable)] : self.routes(of: path, match, by: rules) {
+            for route in isClosed
+                ? [Self.route(match, Self.unavailableResponse)] : self.routes(of: path, match, by: rules)
+            {
                 var (plain, secure) = (route, route)
                 (plain["response_headers"], secure["response_headers"]) = rules.responseHeaders
                 routes.append((plain, secure))
@@ -152,23 +170,23 @@ final class IngressRouteBuilder {
     private func routes(of path: ServedIngress.Path, _ match: Settings, by rules: RouteRules) -> [Settings] {
         if let redirect { return [Self.route(match, .mapping(redirect))] }
         var forwarding = rules.forwarding
-        forwarding.fill(from: rewrite(of: path))
+        forwarding.addMissingEntries(from: rewrite(of: path))
         let targets = self.targets(of: path).map { target in
             var route = Self.route(match, target)
-            if route["respond"] == nil { route.fill(from: forwarding) }
+            if route["respond"] == nil { route.addMissingEntries(from: forwarding) }
             return route
         }
         return rules.access.routes(targets, at: match, isACMEChallenge: path.text.hasPrefix(Self.challengePath))
     }
 
-    static let unavailable: Setting = [
+    static let unavailableResponse: Setting = [
         "respond": ["status": 503, "body": .text(ConfigurationFragment.blockedRouteBody)]
     ]
 
     /// Builds a route from a match and settings, which may add further conditions.
     static func route(_ match: Settings, _ keys: Setting) -> Settings {
         var route = match.isEmpty ? Settings() : Settings(entries: [.init(key: "match", value: .mapping(match))])
-        route.fill(from: keys.settings)
+        route.addMissingEntries(from: keys.settings)
         return route
     }
 
@@ -203,7 +221,7 @@ final class IngressRouteBuilder {
         if asRegex || path.kind == .stringPrefix && !path.isRoot {
             let regex = "\(asRegex ? "(?i)" : "")(?:\(body)).*"
             match["path_regex"] = .text(regex)
-            writtenPaths[regex] = path.text
+            originalPaths[regex] = path.text
         } else {
             match[path.kind == .exact ? "path" : "path_prefix"] = .text(path.text)
         }

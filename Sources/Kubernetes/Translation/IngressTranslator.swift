@@ -4,9 +4,9 @@ import ApusConfiguration
 ///
 /// After a change, only the affected Ingresses are translated again.
 struct IngressTranslator: Sendable {
-    private struct Translated: Sendable {
+    private struct TranslatedIngress: Sendable {
         let served: ServedIngress
-        var added: KubernetesTranslation.Receipt
+        var record: KubernetesTranslation.ContributionRecord
     }
 
     private let source: KubernetesSource
@@ -15,11 +15,11 @@ struct IngressTranslator: Sendable {
     /// Returns the error in a PCRE2 regex, if any.
     private let checkRegex: @Sendable (String) -> String?
     /// The translated Ingresses by key.
-    private var translatedIngresses: [String: Translated] = [:]
+    private var translatedIngresses: [String: TranslatedIngress] = [:]
     private var index = IngressIndex()
     private var listeners: [IngressRouteBuilder.Listener] = []
     private var hostIndex: IngressHostIndex
-    private var operatorReceipt = KubernetesTranslation.Receipt()
+    private var operatorContribution = KubernetesTranslation.ContributionRecord()
 
     init(
         _ source: KubernetesSource,
@@ -48,7 +48,7 @@ struct IngressTranslator: Sendable {
         }
         if changes.affectsAll || source.defaultCertificate.map(changes.secrets.contains) == true {
             let added = operatorFragments(objects)
-            translation.replace(&operatorReceipt, by: added, named: "operator", rank: .operators)
+            translation.replace(&operatorContribution, by: added, named: "operator", rank: .operators)
         }
         var stale = keys(affectedBy: changes, in: objects)
         let versions = stale.flatMap { update($0, from: objects, in: &translation) }
@@ -59,8 +59,8 @@ struct IngressTranslator: Sendable {
             guard var translated = translatedIngresses[key] else { continue }
             var context = hostIndex.context(of: translated.served, hasWildcardRoutes: index.hasWildcardRoutes)
             if resolvesReferences { context.resolveReferences(in: objects) }
-            let added = contribution(of: context)
-            translation.replace(&translated.added, by: added, named: key, rank: .ingress(added.fragments[0].age))
+            let added = translateIngress(of: context)
+            translation.replace(&translated.record, by: added, named: key, rank: .ingress(added.fragments[0].age))
             translatedIngresses[key] = translated
         }
     }
@@ -95,13 +95,13 @@ struct IngressTranslator: Sendable {
         }
         let served = ingress.map(ServedIngress.init)
         translatedIngresses[key] = served.map {
-            Translated(served: $0, added: former?.added ?? KubernetesTranslation.Receipt())
+            TranslatedIngress(served: $0, record: former?.record ?? KubernetesTranslation.ContributionRecord())
         }
-        translation.served[key] = served?.key
+        translation.servedIngressKeys[key] = served?.key
         if let served {
             index.add(served)
             hostIndex.add(served)
-        } else if var added = former?.added {
+        } else if var added = former?.record {
             translation.replace(&added, by: TranslatedConfig(), named: key, rank: .operators)
         }
         return [former?.served, served].compactMap(\.self)
@@ -110,7 +110,7 @@ struct IngressTranslator: Sendable {
     /// Translates one Ingress.
     ///
     /// Canaries that would invalidate its routes are skipped and reported.
-    private func contribution(of context: IngressContext) -> TranslatedConfig {
+    private func translateIngress(of context: IngressContext) -> TranslatedConfig {
         let site = IngressRouteBuilder(context, source: source).translate(for: listeners)
         let names = listeners.map(\.name)
         guard !context.canaries.isEmpty,
@@ -140,7 +140,7 @@ struct IngressTranslator: Sendable {
             outcome.diagnostics.append(FragmentError(origin: origin, path: "", message: message, isWarning: true))
             return outcome
         }
-        var fragment = ConfigurationFragment(origin: origin, created: 0, settings: Settings())
+        var fragment = ConfigurationFragment(origin: origin, creationTime: 0, settings: Settings())
         fragment.source = .kubernetes
         fragment.certificates = [SuppliedCertificate(name: "default \(origin)", chain: chain, key: own, hosts: [])]
         outcome.fragments.append(fragment)
@@ -157,7 +157,7 @@ extension KubernetesSource {
     fileprivate func serves(_ ingress: Ingress, in objects: KubernetesObjects) -> Bool {
         guard serves(namespace: ingress.metadata.namespace ?? "", in: objects) else { return false }
         if let name = ingress.spec.ingressClassName {
-            guard let ingressClass = objects.classes[name] else { return name == className }
+            guard let ingressClass = objects.ingressClasses[name] else { return name == className }
             let isDedicated = ingressClass.metadata.labels?[IngressClass.dedicatedLabel] == "true"
             return ingressClass.spec.controller == controller && (name == className || !isDedicated)
         }
@@ -169,10 +169,10 @@ extension IngressContext {
     /// Finds the Services and Secrets that the Ingress refers to, in its own namespace alone.
     fileprivate mutating func resolveReferences(in objects: KubernetesObjects) {
         var (services, secrets) = ([String: ServiceObject.Summary](), [String: Secret]())
-        for name in ([served] + canaries).flatMap(\.services) {
+        for name in ([served] + canaries).flatMap(\.serviceNames) {
             services[name] = objects.services[served.key(of: name)]?.summary
         }
-        for name in served.secrets { secrets[name] = objects.secrets[served.key(of: name)] }
+        for name in served.secretNames { secrets[name] = objects.secrets[served.key(of: name)] }
         (self.services, self.secrets) = (services, secrets)
     }
 }

@@ -13,13 +13,13 @@ struct TranslatedConfig: Sendable {
 /// Copies are cheap and share unchanged data.
 struct KubernetesTranslation: Sendable {
     /// A Service port and its reference count.
-    struct PortUse: Equatable, Sendable {
+    struct CountedPort: Equatable, Sendable {
         let port: ServicePort
         var count = 0
     }
 
     /// The fragments and ports that one ``TranslatedConfig`` contributed, so that they can be removed later.
-    struct Receipt: Sendable {
+    struct ContributionRecord: Sendable {
         fileprivate var origins: [String] = []
         fileprivate var ports: [ServicePort] = []
 
@@ -28,21 +28,21 @@ struct KubernetesTranslation: Sendable {
     }
 
     /// The sort order of a contribution's errors.
-    enum Rank: Comparable, Sendable {
+    enum DiagnosticOrder: Comparable, Sendable {
         case operators
         case ingress(FragmentAge)
         case gateways
     }
 
     private struct RankedDiagnostics: Equatable, Sendable {
-        let rank: Rank
+        let rank: DiagnosticOrder
         let diagnostics: [FragmentError]
     }
 
     /// The ports in use, by backend list name.
-    private(set) var ports = ShardedTable<PortUse>()
+    private(set) var ports = ShardedTable<CountedPort>()
     /// The keys of the served Ingresses, each mapped to itself.
-    var served = ShardedTable<String>()
+    var servedIngressKeys = ShardedTable<String>()
     /// Pending writes of Gateway API statuses and Gateway Services.
     var writes: [any PendingWrite] = []
     private var fragments = FragmentTable()
@@ -51,14 +51,19 @@ struct KubernetesTranslation: Sendable {
     /// The cached, sorted errors.
     ///
     /// Nil after a change.
-    private var listedDiagnostics: [FragmentError]?
+    private var sortedDiagnostics: [FragmentError]?
 
     /// Replaces the contribution with this name.
     ///
     /// An empty one removes it.
     ///
     /// `old`: The record of the previous contribution, which is updated in place.
-    mutating func replace(_ old: inout Receipt, by new: TranslatedConfig, named name: String, rank: Rank) {
+    mutating func replace(
+        _ old: inout ContributionRecord,
+        by new: TranslatedConfig,
+        named name: String,
+        rank: DiagnosticOrder
+    ) {
         let kept = Set(new.fragments.map(\.origin))
         for origin in old.origins where !kept.contains(origin) { fragments[origin] = nil }
         for fragment in new.fragments { fragments[fragment.origin] = fragment }
@@ -66,25 +71,25 @@ struct KubernetesTranslation: Sendable {
         for port in old.ports { differences[port, default: 0] -= 1 }
         for port in new.ports { differences[port, default: 0] += 1 }
         for (port, difference) in differences where difference != 0 {
-            var use = ports[port.name] ?? PortUse(port: port)
+            var use = ports[port.name] ?? CountedPort(port: port)
             use.count += difference
             ports[port.name] = use.count > 0 ? use : nil
         }
         let ranked = new.diagnostics.isEmpty ? nil : RankedDiagnostics(rank: rank, diagnostics: new.diagnostics)
-        if ranked != diagnostics[name] { (diagnostics[name], listedDiagnostics) = (ranked, nil) }
+        if ranked != diagnostics[name] { (diagnostics[name], sortedDiagnostics) = (ranked, nil) }
         (old.origins, old.ports) = (new.fragments.map(\.origin), new.ports)
     }
 
     /// Sorts the errors.
     ///
     /// Call this after a batch of changes.
-    mutating func finish() {
-        listedDiagnostics = listedDiagnostics ?? diagnostics.sorted { $0.rank < $1.rank }.flatMap(\.diagnostics)
+    mutating func sortDiagnostics() {
+        sortedDiagnostics = sortedDiagnostics ?? diagnostics.sorted { $0.rank < $1.rank }.flatMap(\.diagnostics)
     }
 
     /// The current fragments, with the errors as of the last call to ``sortDiagnostics()``.
     var state: SourceState {
-        var state = SourceState(diagnostics: listedDiagnostics ?? [])
+        var state = SourceState(diagnostics: sortedDiagnostics ?? [])
         state.fragments = fragments
         return state
     }

@@ -2,16 +2,16 @@ import ApusConfiguration
 
 /// Translates Ingresses and, if enabled, Gateway API objects.
 struct ObjectTranslator: Sendable {
-    private var ingresses: IngressTranslator
-    private var gateways: GatewayTranslator?
-    private var gatewayReceipt = KubernetesTranslation.Receipt()
+    private var ingressTranslator: IngressTranslator
+    private var gatewayTranslator: GatewayTranslator?
+    private var gatewayContribution = KubernetesTranslation.ContributionRecord()
     private var translation = KubernetesTranslation()
     /// Nil before the first translation.
     private var listeners: [IngressRouteBuilder.Listener]?
 
     init(_ source: KubernetesSource, checks: IngressController.Validators) {
-        ingresses = IngressTranslator(source, checkRegex: checks.regex)
-        gateways = GatewayTranslator(source, checks: checks)
+        ingressTranslator = IngressTranslator(source, checkRegex: checks.checkRegex)
+        gatewayTranslator = GatewayTranslator(source, validators: checks)
     }
 
     /// Returns the updated translation.
@@ -26,12 +26,14 @@ struct ObjectTranslator: Sendable {
     {
         var changes = changes
         if listeners != self.listeners { (changes.affectsAll, self.listeners) = (true, listeners) }
-        ingresses.translate(objects, after: changes, for: listeners, into: &translation)
-        if changes.affectsAll || changes.affectsGateways, let outcome = gateways?.translate(objects, for: listeners) {
-            translation.replace(&gatewayReceipt, by: outcome.added, named: "gateways", rank: .gateways)
+        ingressTranslator.translate(objects, after: changes, for: listeners, into: &translation)
+        if changes.affectsAll || changes.affectsGateways,
+            let outcome = gatewayTranslator?.translate(objects, for: listeners)
+        {
+            translation.replace(&gatewayContribution, by: outcome.config, named: "gateways", rank: .gateways)
             translation.writes = outcome.writes
         }
-        translation.finish()
+        translation.sortDiagnostics()
         return translation
     }
 }

@@ -31,7 +31,7 @@ final class ServedIngress: Equatable, Sendable {
     /// `NAMESPACE/NAME`.
     let key: String
     let namespace: String
-    let created: Int
+    let creationTime: Int
     let paths: [Path]
     /// The distinct hosts of the rules.
     ///
@@ -48,7 +48,7 @@ final class ServedIngress: Equatable, Sendable {
     let disablesHosts: Bool
     let hasDefaultBackend: Bool
     /// The names of the referenced Secrets.
-    let secrets: [String]
+    let secretNames: [String]
     /// The `auth-url` annotation, ignoring the ConfigMap.
     let authURL: String?
 
@@ -58,7 +58,7 @@ final class ServedIngress: Equatable, Sendable {
     var allHosts: [String] { hosts + extraHosts }
 
     /// The names of the backend Services.
-    var services: [String] {
+    var serviceNames: [String] {
         ([ingress.spec.defaultBackend].compactMap(\.self) + paths.map(\.backend)).compactMap { $0.service?.name }
     }
 
@@ -69,7 +69,7 @@ final class ServedIngress: Equatable, Sendable {
         namespace = ingress.metadata.effectiveNamespace
         key = "\(namespace)/\(ingress.metadata.name)"
         hasDefaultBackend = ingress.spec.defaultBackend != nil
-        created = ingress.metadata.created
+        creationTime = ingress.metadata.creationTime
         let annotations = IngressAnnotations(ingress.metadata.annotations ?? [:], of: "", defaults: [:])
         let rules = ingress.spec.rules ?? []
         let paths = rules.flatMap { rule in
@@ -94,14 +94,14 @@ final class ServedIngress: Equatable, Sendable {
         let isGuarded = annotations["server-snippet"].map { NginxFragment.snippet($0)?.restrictsAccess ?? true }
         disablesHosts = isGuarded == true || Self.needsClientCertificates(annotations)
         let named = ["auth-secret", "proxy-ssl-secret"].compactMap { annotations[$0] }
-        secrets = (ingress.spec.tls ?? []).compactMap(\.secretName) + named
+        secretNames = (ingress.spec.tls ?? []).compactMap(\.secretName) + named
         authURL = annotations["auth-url"]
     }
 
     static func == (one: ServedIngress, other: ServedIngress) -> Bool { one === other || one.ingress == other.ingress }
 
     /// Compares creation times, breaking ties by key.
-    func isOlder(than other: ServedIngress) -> Bool { (created, key) < (other.created, other.key) }
+    func isOlder(than other: ServedIngress) -> Bool { (creationTime, key) < (other.creationTime, other.key) }
 
     static func needsClientCertificates(_ annotations: IngressAnnotations) -> Bool {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"

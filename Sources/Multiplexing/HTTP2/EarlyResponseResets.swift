@@ -5,21 +5,21 @@
 /// ACK.
 struct EarlyResponseResets {
     /// Each waiting stream with the sequence number of the PING sent after its response.
-    private var waiting: [(stream: HTTP2Stream, ping: Int)] = []
+    private var waitingStreams: [(stream: HTTP2Stream, ping: Int)] = []
 
     /// Whether a stream needs a delayed reset: its response is sent and nothing else will close it.
-    static func includes(_ stream: HTTP2Stream) -> Bool {
-        stream.isSent && stream.input == .body && !stream.isTunnel && stream.resetCode == nil
+    static func needsDelayedReset(_ stream: HTTP2Stream) -> Bool {
+        stream.isSent && stream.inboundState == .body && !stream.isTunnel && stream.resetCode == nil
     }
 
     /// Queues a stream until this PING is acknowledged.
-    mutating func add(_ stream: HTTP2Stream, after ping: Int) { self.waiting.append((stream, ping)) }
+    mutating func add(_ stream: HTTP2Stream, after ping: Int) { self.waitingStreams.append((stream, ping)) }
 
     /// Removes the streams waiting for the first `pings` PINGs and returns those still open.
     mutating func take(acknowledged pings: Int) -> [HTTP2Stream] {
-        guard !self.waiting.isEmpty else { return [] }
-        let read = self.waiting.prefix { $0.ping <= pings }.map(\.stream)
-        self.waiting.removeFirst(read.count)
+        guard !self.waitingStreams.isEmpty else { return [] }
+        let read = self.waitingStreams.prefix { $0.ping <= pings }.map(\.stream)
+        self.waitingStreams.removeFirst(read.count)
         return read.filter { $0.closeCode == nil && !$0.isFinished }
     }
 }

@@ -6,15 +6,15 @@ import CNGHTTP2
 /// each request and body chunk earns credit for a few more frames.
 struct FrameFloodLimiter {
     /// The overhead frames allowed per second without any requests, far more than any client needs.
-    static let perSecond = 1_000
+    static let framesPerSecond = 1_000
     /// The additional frames allowed per request or body chunk.
     static let creditPerUse = 3
 
-    private var remaining = perSecond
-    private var second: UInt64 = 0
+    private var remainingFrames = framesPerSecond
+    private var currentSecond: UInt64 = 0
 
     /// Adds credit for a request or body chunk that was received or sent.
-    mutating func addCredit() { if self.remaining < 1 << 20 { self.remaining += Self.creditPerUse } }
+    mutating func addCredit() { if self.remainingFrames < 1 << 20 { self.remainingFrames += Self.creditPerUse } }
 
     /// Counts a frame whose header has arrived; returns whether it exceeds the limit.
     ///
@@ -31,12 +31,12 @@ struct FrameFloodLimiter {
 
     /// Counts an overhead frame and returns whether it exceeds the limit.
     mutating func countOverheadFrame(now: UInt64) -> Bool {
-        let second = now / 1_000_000_000
-        if second != self.second {
-            self.second = second
-            self.remaining = max(self.remaining, Self.perSecond)
+        let currentSecond = now / 1_000_000_000
+        if currentSecond != self.currentSecond {
+            self.currentSecond = currentSecond
+            self.remainingFrames = max(self.remainingFrames, Self.framesPerSecond)
         }
-        self.remaining -= 1
-        return self.remaining < 0
+        self.remainingFrames -= 1
+        return self.remainingFrames < 0
     }
 }

@@ -8,7 +8,7 @@ package struct HTTP2Configuration: Sendable {
     /// The limits for headers and trailers, measured in HTTP/1.1 form.
     package let headLimits: HeadLimits
     /// The maximum number of concurrent client streams.
-    package let streams: Int
+    package let maxConcurrentStreams: Int
     /// The connection-level flow control window, in bytes.
     let connectionWindow: Int
 
@@ -23,13 +23,13 @@ package struct HTTP2Configuration: Sendable {
     /// Creates server settings.
     ///
     /// `supportsExtendedConnect` advertises RFC 8441.
-    package init(requestLimits limits: HeadLimits, streams: Int, supportsExtendedConnect: Bool) {
+    package init(requestLimits limits: HeadLimits, maxConcurrentStreams: Int, supportsExtendedConnect: Bool) {
         self.isServer = true
         self.settings =
-            [(.concurrentStreams, streams), (.headerListSize, limits.sectionSize)]
+            [(.concurrentStreams, maxConcurrentStreams), (.headerListSize, limits.sectionSize)]
             + (supportsExtendedConnect ? [(.connectProtocol, 1)] : [])
         self.headLimits = limits
-        self.streams = streams
+        self.maxConcurrentStreams = maxConcurrentStreams
         // The window is replenished as data arrives, so it only has to cover bytes in flight.
         self.connectionWindow = 1 << 20
     }
@@ -45,7 +45,7 @@ package struct HTTP2Configuration: Sendable {
         // Advertise far more than the real limit, so that oversized headers fail only their stream, not the connection.
         self.settings = [(.enablePush, 0), (.initialWindow, window), (.headerListSize, 1 << 20)]
         self.headLimits = limits
-        self.streams = 0
+        self.maxConcurrentStreams = 0
         self.connectionWindow = 1 << 24
     }
 }

@@ -54,14 +54,14 @@ extension HTTP2Session {
             nghttp2_submit_rst_stream(self.handle, 0, id, HTTP2ErrorCode.refusedStream.rawValue)
             return
         }
-        self.lastStream = id
+        self.lastStreamID = id
         self.floodLimiter.addCredit()
         let stream = HTTP2Stream(id, session: self)
         self.register(stream)
         stream.delegate = delegate.makeDelegate(for: stream)
         nghttp2_session_set_stream_user_data(self.handle, id, Unmanaged.passUnretained(stream).toOpaque())
         let section = self.bufferPool.takeRequest()
-        section.begin(limit: self.headLimits.headerSize)
+        section.begin(sizeLimit: self.headLimits.headerSize)
         self.section = (section, stream)
     }
 
@@ -96,7 +96,7 @@ extension HTTP2Session {
         case NGHTTP2_GOAWAY.rawValue: self.hasReceivedGoAway = true
         default: break
         }
-        return self.endCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
+        return self.goAwayCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
     private func sectionEnded(endsStream: Bool) {
@@ -125,7 +125,7 @@ extension HTTP2Session {
         nghttp2_session_consume_connection(self.handle, data.count)
         self.floodLimiter.addCredit()
         self.stream(id)?.dataArrived(data)
-        return self.endCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
+        return self.goAwayCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
     /// Handles the library closing a stream.
@@ -138,10 +138,12 @@ extension HTTP2Session {
     func writeBody(of stream: HTTP2Stream, frameHead: UnsafePointer<UInt8>, count: Int) {
         self.appendOutput(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeadSize))
         guard count > 0 else { return }
-        let target = UnsafeMutableRawBufferPointer(rebasing: self.target[self.written..<(self.written + count)])
+        let target = UnsafeMutableRawBufferPointer(
+            rebasing: self.outputBuffer[self.bytesWritten..<(self.bytesWritten + count)]
+        )
         let delegate = stream.delegate
         delegate?.drainOutbound(into: target)
-        self.written += count
+        self.bytesWritten += count
         self.enqueueEvents(stream, .writable)
         // Tiny windows force one frame for every few bytes.
         let isTiny = count < 256 && delegate?.pendingOutboundBytes ?? 0 > 0

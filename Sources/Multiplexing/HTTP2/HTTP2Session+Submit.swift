@@ -3,25 +3,25 @@ import HTTPWire
 
 /// Submits stream output to libnghttp2.
 extension HTTP2Session {
-    func submit(_ table: OutboundHeaderList, on stream: HTTP2Stream, endsStream: Bool) {
-        table.markNeverIndexed(stream.sensitiveHeaderNames)
+    func submit(_ headerList: OutboundHeaderList, on stream: HTTP2Stream, endsStream: Bool) {
+        headerList.markNeverIndexed(stream.sensitiveHeaderNames)
         let flags = endsStream ? NGHTTP2_FLAG_END_STREAM.rawValue : NGHTTP2_FLAG_NONE.rawValue
-        nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, table.headers, table.count, nil)
+        nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, headerList.headers, headerList.count, nil)
     }
 
     /// Submits response headers that are followed by a body.
-    func submitWithBody(_ table: OutboundHeaderList, on stream: HTTP2Stream) {
-        table.markNeverIndexed(stream.sensitiveHeaderNames)
-        var body = NGHTTP2Callbacks.body(of: stream)
-        nghttp2_submit_response(self.handle, stream.id, table.headers, table.count, &body)
+    func submitWithBody(_ headerList: OutboundHeaderList, on stream: HTTP2Stream) {
+        headerList.markNeverIndexed(stream.sensitiveHeaderNames)
+        var body = NGHTTP2Callbacks.dataProvider(of: stream)
+        nghttp2_submit_response(self.handle, stream.id, headerList.headers, headerList.count, &body)
     }
 
     /// Submits request headers, starting at index `first` of the table.
-    func submitRequest(_ table: OutboundHeaderList, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
-        table.markNeverIndexed(stream.sensitiveHeaderNames)
+    func submitRequest(_ headerList: OutboundHeaderList, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
+        headerList.markNeverIndexed(stream.sensitiveHeaderNames)
         let owner = Unmanaged.passUnretained(stream).toOpaque()
-        let (headers, count) = (table.headers + first, table.count - first)
-        var body = NGHTTP2Callbacks.body(of: stream)
+        let (headers, count) = (headerList.headers + first, headerList.count - first)
+        var body = NGHTTP2Callbacks.dataProvider(of: stream)
         let id =
             hasBody
             ? nghttp2_submit_request(self.handle, nil, headers, count, &body, owner)
@@ -45,9 +45,9 @@ extension HTTP2Session {
                 continue
             }
             head.withUnsafeBytes { text in
-                let table = self.bufferPool.table
-                guard let head = OutboundHead(request: text, to: table, scheme: self.scheme) else { return }
-                self.submitRequest(table, from: head.firstHeader, on: stream, hasBody: true)
+                let headerList = self.bufferPool.headerList
+                guard let head = OutboundHead(request: text, to: headerList, scheme: self.scheme) else { return }
+                self.submitRequest(headerList, from: head.firstHeaderIndex, on: stream, hasBody: true)
             }
         }
     }
@@ -62,14 +62,14 @@ extension HTTP2Session {
 
     /// How many of `count` body bytes fit in the remaining output buffer; nil if too few to justify a frame.
     func dataFrameSize(_ count: Int) -> Int? {
-        let room = self.target.count - self.written - Self.frameHeadSize
-        if room >= min(count, Self.frameMin) { return min(count, room) }
+        let room = self.outputBuffer.count - self.bytesWritten - Self.frameHeadSize
+        if room >= min(count, Self.minFrame) { return min(count, room) }
         self.hasMoreOutput = true
         return nil
     }
 
     /// The minimum DATA payload when more data is waiting.
-    private static let frameMin = 4_096
+    private static let minFrame = 4_096
     /// The frame header size (RFC 9113 section 4.1).
     static let frameHeadSize = 9
 }

@@ -34,9 +34,9 @@ package final class HTTP2Session: MultiplexedSession {
 
     // Shutdown.
     /// The ID of the last client stream that was accepted.
-    package internal(set) var lastStream: Int32 = 0
+    package internal(set) var lastStreamID: Int32 = 0
     /// The code passed to ``end(_:)``; nil if the connection is open or the library closed it.
-    package private(set) var endCode: HTTP2ErrorCode?
+    package private(set) var goAwayCode: HTTP2ErrorCode?
     /// The client's highest stream ID, and the range of IDs that it skipped most recently.
     private var clientStreamIDs: (last: Int32, leftOut: Range<Int32>) = (-1, 0..<0)
     /// The stream that the peer ended or reset most recently, or -1.
@@ -47,12 +47,12 @@ package final class HTTP2Session: MultiplexedSession {
     private var discardsOutput = false
 
     // Output.
-    var target = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-    var written = 0
+    var outputBuffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    var bytesWritten = 0
     /// Whether output remains that did not fit in the buffer.
     package internal(set) var hasMoreOutput = false
     /// The part of the library's output that did not fit.
-    private var overflow = UnsafeRawBufferPointer(start: nil, count: 0)
+    private var overflowBytes = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Serialized frames, such as GOAWAY, that bypass libnghttp2.
     private var injectedFrames: [UInt8] = []
     private var earlyResponseResets = EarlyResponseResets()
@@ -70,7 +70,7 @@ package final class HTTP2Session: MultiplexedSession {
         super.init(
             isServer: configuration.isServer,
             headLimits: configuration.headLimits,
-            streams: configuration.streams,
+            streams: configuration.maxConcurrentStreams,
             bufferPool: bufferPool
         )
         let owner = Unmanaged.passUnretained(self).toOpaque()
@@ -137,14 +137,14 @@ package final class HTTP2Session: MultiplexedSession {
 
     /// Whether the connection has nothing more to send, and ignores its input.
     package var isOver: Bool {
-        if self.ignoresInput { return self.injectedFrames.isEmpty && self.overflow.isEmpty && !self.hasMoreOutput }
+        if self.ignoresInput { return self.injectedFrames.isEmpty && self.overflowBytes.isEmpty && !self.hasMoreOutput }
         return nghttp2_session_want_read(self.handle) == 0 && nghttp2_session_want_write(self.handle) == 0
     }
 
     /// Whether there is output to write.
     package var hasOutput: Bool {
         nghttp2_session_want_write(self.handle) != 0 || !self.injectedFrames.isEmpty || !self.pendingResets.isEmpty
-            || !self.overflow.isEmpty || self.hasMoreOutput
+            || !self.overflowBytes.isEmpty || self.hasMoreOutput
     }
 
     /// Closes the connection with GOAWAY.
@@ -154,8 +154,8 @@ package final class HTTP2Session: MultiplexedSession {
         guard !self.ignoresInput else { return }
         self.ignoresInput = true
         self.discardsOutput = code != .noError
-        self.endCode = code
-        self.sendGoAway(lastStream: self.lastStream, code)
+        self.goAwayCode = code
+        self.sendGoAway(lastStreamID: self.lastStreamID, code)
     }
 
     override func end(after abuse: ClientAbuse) {
@@ -166,9 +166,9 @@ package final class HTTP2Session: MultiplexedSession {
     /// Sends GOAWAY with the last accepted stream ID, or 2^31 - 1 to allow streams in flight (RFC 9113 section 6.8).
     ///
     /// The frame bypasses the library, which would otherwise ignore in-flight streams that must be served or refused.
-    package func sendGoAway(lastStream: Int32, _ code: HTTP2ErrorCode = .noError) {
+    package func sendGoAway(lastStreamID: Int32, _ code: HTTP2ErrorCode = .noError) {
         self.injectedFrames += [0, 0, 8, 7, 0, 0, 0, 0, 0]
-        for number in [UInt32(lastStream), code.rawValue] {
+        for number in [UInt32(lastStreamID), code.rawValue] {
             withUnsafeBytes(of: number.bigEndian) { self.injectedFrames += $0 }
         }
     }
@@ -190,11 +190,11 @@ package final class HTTP2Session: MultiplexedSession {
     /// Writes frames into a buffer with room for at least one 16 KiB frame, and returns the byte count.
     ///
     /// Not reentrant. Call again while ``hasMoreOutput`` is true.
-    package func produce(into target: UnsafeMutableRawBufferPointer) -> Int {
-        self.target = target
-        self.written = 0
+    package func writeOutput(into target: UnsafeMutableRawBufferPointer) -> Int {
+        self.outputBuffer = target
+        self.bytesWritten = 0
         self.hasMoreOutput = false
-        if !self.overflow.isEmpty { self.appendOutput(self.overflow) }
+        if !self.overflowBytes.isEmpty { self.appendOutput(self.overflowBytes) }
         while !self.hasMoreOutput, !self.discardsOutput {
             var bytes: UnsafePointer<UInt8>?
             let count = nghttp2_session_mem_send(self.handle, &bytes)
@@ -206,26 +206,28 @@ package final class HTTP2Session: MultiplexedSession {
                 break
             }
         }
-        if !self.hasMoreOutput, !self.injectedFrames.isEmpty, target.count - self.written >= self.injectedFrames.count {
+        if !self.hasMoreOutput, !self.injectedFrames.isEmpty,
+            target.count - self.bytesWritten >= self.injectedFrames.count
+        {
             self.injectedFrames.withUnsafeBytes { self.appendOutput($0) }
             self.injectedFrames = []
         } else if !self.injectedFrames.isEmpty {
             self.hasMoreOutput = true
         }
-        self.target = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-        return self.written
+        self.outputBuffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+        return self.bytesWritten
     }
 
     /// Copies as many bytes as fit to the output buffer and keeps the rest in `overflow`.
     func appendOutput(_ bytes: UnsafeRawBufferPointer) {
-        let count = min(bytes.count, self.target.count - self.written)
+        let count = min(bytes.count, self.outputBuffer.count - self.bytesWritten)
         if count > 0 {
-            UnsafeMutableRawBufferPointer(rebasing: self.target[self.written...])
+            UnsafeMutableRawBufferPointer(rebasing: self.outputBuffer[self.bytesWritten...])
                 .copyMemory(from: UnsafeRawBufferPointer(rebasing: bytes[..<count]))
-            self.written += count
+            self.bytesWritten += count
         }
-        self.overflow = UnsafeRawBufferPointer(rebasing: bytes[count...])
-        if !self.overflow.isEmpty { self.hasMoreOutput = true }
+        self.overflowBytes = UnsafeRawBufferPointer(rebasing: bytes[count...])
+        if !self.overflowBytes.isEmpty { self.hasMoreOutput = true }
     }
 
     /// Resets the streams that are due; returns whether there were any.
@@ -235,7 +237,7 @@ package final class HTTP2Session: MultiplexedSession {
         self.pendingResets = []
         let earlier = self.pingCount
         for case let stream as HTTP2Stream in streams where stream.closeCode == nil {
-            guard EarlyResponseResets.includes(stream) else {
+            guard EarlyResponseResets.needsDelayedReset(stream) else {
                 self.finishReset(of: stream)
                 continue
             }
@@ -248,7 +250,7 @@ package final class HTTP2Session: MultiplexedSession {
     private func finishReset(of stream: HTTP2Stream) {
         stream.isFinished = true
         let defaultCode: HTTP2ErrorCode =
-            stream.input == .malformed ? .protocolError : stream.isBroken ? .cancel : .noError
+            stream.inboundState == .malformed ? .protocolError : stream.isTunnelAborted ? .cancel : .noError
         self.submitReset(stream, stream.resetCode ?? defaultCode)
     }
 }

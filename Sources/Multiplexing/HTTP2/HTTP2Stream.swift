@@ -14,51 +14,55 @@ package final class HTTP2Stream: MessageStream {
     }
 
     override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
-        let table = self.session.bufferPool.table
-        guard let head = OutboundHead(request: bytes, to: table, scheme: self.session.scheme) else { return .malformed }
+        let headerList = self.session.bufferPool.headerList
+        guard let head = OutboundHead(request: bytes, to: headerList, scheme: self.session.scheme) else {
+            return .malformed
+        }
         let isTunnel = head.upgradeRequest != nil
-        self.isHeadRequest = head.isHead
+        self.isHeadRequest = head.isHeadRequest
         self.upgradeRequest = head.upgradeRequest
-        self.message.beginBody(head.framing, isTunnel: isTunnel)
+        self.outboundParser.beginBody(head.framing, isTunnel: isTunnel)
         let hasBody = isTunnel || (head.framing != .none && head.framing != .length(0))
-        self.output = hasBody ? .started : .complete
+        self.outboundState = hasBody ? .started : .complete
         self.isSent = !hasBody
         if isTunnel, self.session.supportsExtendedConnect != true {
             // Defer the request until the backend is known to support extended CONNECT (RFC 8441 section 3).
             self.session.deferExtendedConnect(self, head: UnsafeRawBufferPointer(rebasing: bytes[..<head.length]))
         } else {
-            self.session.submitRequest(table, from: head.firstHeader, on: self, hasBody: hasBody)
+            self.session.submitRequest(headerList, from: head.firstHeaderIndex, on: self, hasBody: hasBody)
         }
         return .consumed(head.length)
     }
 
-    override func submitInterim(_ table: OutboundHeaderList) { self.session.submit(table, on: self, endsStream: false) }
+    override func submitInterim(_ headerList: OutboundHeaderList) {
+        self.session.submit(headerList, on: self, endsStream: false)
+    }
 
-    override func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) {
-        if hasBody { return self.session.submitWithBody(table, on: self) }
+    override func submitResponse(_ headerList: OutboundHeaderList, hasBody: Bool) {
+        if hasBody { return self.session.submitWithBody(headerList, on: self) }
         // The stream of a malformed request ends with a reset (RFC 9113 section 8.1.1).
-        self.session.submit(table, on: self, endsStream: self.input != .malformed)
+        self.session.submit(headerList, on: self, endsStream: self.inboundState != .malformed)
     }
 
     override func messageWasWritten() {
         // Request HEADERS are queued after other frames, so wait until the library asks for the body before ending.
         guard self.delegate?.pendingOutboundBytes == 0, self.session.isServer || self.isBodyDeferred else { return }
         // HEADERS are not flow-controlled, so they can end the stream when the window is closed.
-        if self.trailers != nil || !self.hasWindow { self.submitEnd() }
+        if self.trailers != nil || !self.hasSendWindow { self.submitEnd() }
     }
 
     /// Ends the outbound message with a HEADERS frame after the body.
     private func submitEnd() {
         let trailers = self.trailers.take()
         // The stream of a malformed request ends with a reset instead.
-        if trailers != nil || self.input != .malformed {
+        if trailers != nil || self.inboundState != .malformed {
             (trailers ?? []).withUnsafeBytes { text in
-                let table = self.table(of: text)
-                self.recordGRPCStatus(table)
-                self.session.submit(table, on: self, endsStream: self.input != .malformed)
+                let headerList = self.headerList(of: text)
+                self.recordGRPCStatus(headerList)
+                self.session.submit(headerList, on: self, endsStream: self.inboundState != .malformed)
             }
         }
-        self.session.wasSent(self)
+        self.session.markSent(self)
     }
 
     /// The library's body read callback.
@@ -66,18 +70,18 @@ package final class HTTP2Stream: MessageStream {
     /// Returns a byte count up to `most`, or a deferred or pause code.
     func readBody(_ most: Int, _ flags: inout UInt32) -> Int {
         let waiting = self.delegate?.pendingOutboundBytes ?? 0
-        guard waiting > 0 || self.output == .complete else {
+        guard waiting > 0 || self.outboundState == .complete else {
             self.isBodyDeferred = true
             return Int(NGHTTP2_ERR_DEFERRED.rawValue)
         }
         guard let count = self.session.dataFrameSize(min(most, waiting)) else { return Int(NGHTTP2_ERR_PAUSE.rawValue) }
         flags |= NGHTTP2_DATA_FLAG_NO_COPY.rawValue
-        guard count == waiting, self.output == .complete else { return count }
+        guard count == waiting, self.outboundState == .complete else { return count }
         flags |= NGHTTP2_DATA_FLAG_EOF.rawValue
-        if self.trailers != nil || self.input == .malformed || self.isBroken {
+        if self.trailers != nil || self.inboundState == .malformed || self.isTunnelAborted {
             flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
         }
-        if self.trailers != nil { self.submitEnd() } else { self.session.wasSent(self) }
+        if self.trailers != nil { self.submitEnd() } else { self.session.markSent(self) }
         return count
     }
 
@@ -91,7 +95,7 @@ package final class HTTP2Stream: MessageStream {
 
     override func resetNow(_ code: HTTP2ErrorCode) { self.session.submitReset(self, code) }
 
-    override var hasWindow: Bool {
+    override var hasSendWindow: Bool {
         // A stream whose request is not yet submitted is not blocked by flow control.
         guard self.id > 0 else { return true }
         return nghttp2_session_get_remote_window_size(self.session.handle) > 0

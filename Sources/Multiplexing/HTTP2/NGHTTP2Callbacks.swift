@@ -29,11 +29,11 @@ enum NGHTTP2Callbacks {
         nghttp2_session_callbacks_new(&callbacks)
         nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks) { _, head, userData in
             guard let head else { return 0 }
-            return session(userData) { $0.frameBegins(head.pointee) }
+            return withSession(userData) { $0.frameBegins(head.pointee) }
         }
         nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, userData in
             guard let frame, frame.pointee.hd.type == UInt8(NGHTTP2_HEADERS.rawValue) else { return 0 }
-            return session(userData) { $0.sectionBegins(frame.pointee.headers) }
+            return withSession(userData) { $0.sectionBegins(frame.pointee.headers) }
         }
         nghttp2_session_callbacks_set_on_header_callback(callbacks) {
             _,
@@ -44,7 +44,7 @@ enum NGHTTP2Callbacks {
             valueCount,
             flags,
             userData in
-            session(userData) {
+            withSession(userData) {
                 let name = UnsafeRawBufferPointer(start: name, count: nameCount)
                 $0.headerArrived(name, UnsafeRawBufferPointer(start: value, count: valueCount))
                 if flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 {
@@ -55,19 +55,19 @@ enum NGHTTP2Callbacks {
         }
         nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks) { _, frame, userData in
             guard let frame else { return 0 }
-            return session(userData) { $0.frameArrived(frame) }
+            return withSession(userData) { $0.frameArrived(frame) }
         }
         nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks) { _, _, stream, bytes, count, userData in
-            session(userData) { $0.dataArrived(stream, UnsafeRawBufferPointer(start: bytes, count: count)) }
+            withSession(userData) { $0.dataArrived(stream, UnsafeRawBufferPointer(start: bytes, count: count)) }
         }
         nghttp2_session_callbacks_set_on_stream_close_callback(callbacks) { _, stream, code, userData in
-            session(userData) { $0.streamEnds(stream, code) }
+            withSession(userData) { $0.streamEnds(stream, code) }
             return 0
         }
         nghttp2_session_callbacks_set_send_data_callback(callbacks) { _, _, frameHead, count, source, userData in
             guard let frameHead, let owner = source?.pointee.ptr else { return 0 }
-            session(userData) { session in
-                stream(owner) { session.writeBody(of: $0, frameHead: frameHead, count: count) }
+            withSession(userData) { session in
+                withStream(owner) { session.writeBody(of: $0, frameHead: frameHead, count: count) }
             }
             return 0
         }
@@ -75,12 +75,12 @@ enum NGHTTP2Callbacks {
     }()
 
     /// The data provider for a stream's outbound body.
-    static func body(of stream: HTTP2Stream) -> nghttp2_data_provider {
+    static func dataProvider(of stream: HTTP2Stream) -> nghttp2_data_provider {
         nghttp2_data_provider(
             source: nghttp2_data_source(ptr: Unmanaged.passUnretained(stream).toOpaque()),
             read_callback: { _, _, _, most, flags, source, _ in
                 guard let flags, let owner = source?.pointee.ptr else { return 0 }
-                return Self.stream(owner) { $0.readBody(most, &flags.pointee) }
+                return Self.withStream(owner) { $0.readBody(most, &flags.pointee) }
             }
         )
     }
@@ -89,7 +89,7 @@ enum NGHTTP2Callbacks {
     ///
     /// No retain is needed, because the library's caller holds a reference.
     @inline(__always)
-    private static func session<Result>(
+    private static func withSession<Result>(
         _ userData: UnsafeMutableRawPointer?,
         _ body: (HTTP2Session) -> Result
     ) -> Result {
@@ -99,7 +99,8 @@ enum NGHTTP2Callbacks {
 
     /// Calls `body` with a callback's stream, which its session retains until the library closes it.
     @inline(__always)
-    private static func stream<Result>(_ owner: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result) -> Result {
+    private static func withStream<Result>(_ owner: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result) -> Result
+    {
         Unmanaged<HTTP2Stream>.fromOpaque(owner)._withUnsafeGuaranteedRef(body)
     }
 }

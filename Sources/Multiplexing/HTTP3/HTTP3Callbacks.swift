@@ -15,35 +15,37 @@ enum HTTP3Callbacks {
     private static func addConnectionEvents(to events: inout quic_events) {
         events.id_wanted = { owner, id, token in
             guard let id, let token else { return false }
-            return HTTP3Callbacks.session(owner) { $0.issueID(to: id, token: token) }
+            return HTTP3Callbacks.withSession(owner) { $0.issueID(to: id, token: token) }
         }
-        events.id_retired = { owner, id in HTTP3Callbacks.session(owner) { $0.retire(id.buffer) } }
-        events.identity_wanted = { owner in HTTP3Callbacks.session(owner) { $0.chooseIdentity() } }
-        events.handshake_ended = { owner in HTTP3Callbacks.session(owner) { $0.handshakeCompleted() } }
+        events.id_retired = { owner, id in HTTP3Callbacks.withSession(owner) { $0.retire(id.buffer) } }
+        events.identity_wanted = { owner in HTTP3Callbacks.withSession(owner) { $0.chooseIdentity() } }
+        events.handshake_ended = { owner in HTTP3Callbacks.withSession(owner) { $0.handshakeCompleted() } }
         events.request_began = { owner, number in
-            HTTP3Callbacks.session(owner) { $0.beginRequest(number) }.map { Unmanaged.passUnretained($0).toOpaque() }
+            HTTP3Callbacks.withSession(owner) { $0.beginRequest(number) }.map {
+                Unmanaged.passUnretained($0).toOpaque()
+            }
         }
-        events.unused_stream_reset = { owner in HTTP3Callbacks.session(owner) { $0.unusedStreamWasReset() } }
+        events.unused_stream_reset = { owner in HTTP3Callbacks.withSession(owner) { $0.unusedStreamWasReset() } }
     }
 
     private static func addStreamEvents(to events: inout quic_events) {
-        events.trailers_began = { owner in HTTP3Callbacks.stream(owner) { $0.beginTrailers() } }
+        events.trailers_began = { owner in HTTP3Callbacks.withStream(owner) { $0.beginTrailers() } }
         events.field_came = { owner, name, value, isSensitive in
-            HTTP3Callbacks.stream(owner) { $0.headerArrived(name.buffer, value.buffer, isSensitive: isSensitive) }
+            HTTP3Callbacks.withStream(owner) { $0.headerArrived(name.buffer, value.buffer, isSensitive: isSensitive) }
         }
         events.section_ended = { owner, endsStream in
-            HTTP3Callbacks.stream(owner) { $0.headersEnded(endsStream: endsStream) }
+            HTTP3Callbacks.withStream(owner) { $0.headersEnded(endsStream: endsStream) }
         }
-        events.data_came = { owner, data in HTTP3Callbacks.stream(owner) { $0.bodyArrived(data.buffer) } }
-        events.request_ended = { owner in HTTP3Callbacks.stream(owner) { $0.requestEnded() } }
+        events.data_came = { owner, data in HTTP3Callbacks.withStream(owner) { $0.bodyArrived(data.buffer) } }
+        events.request_ended = { owner in HTTP3Callbacks.withStream(owner) { $0.requestEnded() } }
         events.request_broke = { owner, isMalformed in
-            HTTP3Callbacks.stream(owner) { $0.requestAborted(isMalformed: isMalformed) }
+            HTTP3Callbacks.withStream(owner) { $0.requestAborted(isMalformed: isMalformed) }
         }
         events.body_wanted = { owner, piece in
             guard let piece else { return .goes_on }
-            return HTTP3Callbacks.stream(owner) { $0.readBody(&piece.pointee) }
+            return HTTP3Callbacks.withStream(owner) { $0.readBody(&piece.pointee) }
         }
-        events.body_acknowledged = { owner, count in HTTP3Callbacks.stream(owner) { $0.acknowledge(Int(count)) } }
+        events.body_acknowledged = { owner, count in HTTP3Callbacks.withStream(owner) { $0.acknowledge(Int(count)) } }
         events.stream_closed = { owner in
             // Retain the stream here, because the session releases its reference.
             Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue().wasClosed()
@@ -54,13 +56,16 @@ enum HTTP3Callbacks {
     ///
     /// The library's caller holds a reference.
     @inline(__always)
-    private static func session<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Session) -> Result) -> Result {
+    private static func withSession<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Session) -> Result)
+        -> Result
+    {
         Unmanaged<HTTP3Session>.fromOpaque(owner.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 
     /// Calls `body` with a callback's stream, which its session retains until the library closes it.
     @inline(__always)
-    private static func stream<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Stream) -> Result) -> Result {
+    private static func withStream<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Stream) -> Result) -> Result
+    {
         Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 }

@@ -5,7 +5,7 @@ package struct HTTP3Configuration: Sendable {
     /// The limits for headers and trailers, measured in HTTP/1.1 form.
     let headLimits: HeadLimits
     /// The maximum number of concurrent client streams.
-    let streams: Int
+    let maxConcurrentStreams: Int
     /// The timeouts in nanoseconds.
     let timeouts: (handshake: UInt64, idle: UInt64)
     let requestsClientCertificate: Bool
@@ -15,24 +15,24 @@ package struct HTTP3Configuration: Sendable {
     /// The limit on unacknowledged response bytes, beyond one chunk per stream.
     ///
     /// Allows 40 MB/s at a 100 ms round trip.
-    static let unacknowledgedMax = 4 << 20
+    static let maxUnacknowledged = 4 << 20
     /// The limit on live connection IDs.
     ///
     /// A client gets eight plus replacements, and retired IDs linger for a while.
-    static let connectionIDsMax = 64
+    static let maxConnectionIDs = 64
     /// The total number of streams a client may reset before sending a request on them.
     ///
     /// The library may retain memory for each.
-    static let unusedStreamsMax = 1_000
+    static let maxUnusedStreams = 1_000
 
     package init(
         requestLimits limits: HeadLimits,
-        streams: Int,
+        maxConcurrentStreams: Int,
         timeouts: (handshake: UInt64, idle: UInt64),
         requestsClientCertificate: Bool
     ) {
         self.headLimits = limits
-        self.streams = streams
+        self.maxConcurrentStreams = maxConcurrentStreams
         self.timeouts = timeouts
         self.requestsClientCertificate = requestsClientCertificate
     }

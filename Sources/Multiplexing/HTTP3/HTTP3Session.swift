@@ -29,7 +29,7 @@ package final class HTTP3Session: MultiplexedSession {
     /// Whether the handshake is done.
     package private(set) var isEstablished = false
     /// The connection's active IDs.
-    package private(set) var ids: [ConnectionID] = []
+    package private(set) var connectionIDs: [ConnectionID] = []
     /// Whether there is new output for ``writeOutput(into:now:)``.
     package private(set) var hasOutput = false
     /// Kept for the TLS library during the handshake.
@@ -42,7 +42,7 @@ package final class HTTP3Session: MultiplexedSession {
     var streamsWithPendingHead: [HTTP3Stream] = []
     /// The response bytes retained until the client acknowledges them.
     var unacknowledgedBytes = 0
-    private var unusedStreams = 0
+    private var unusedStreamCount = 0
 
     /// Creates a session to be started with ``open(_:from:keys:now:)``.
     ///
@@ -53,7 +53,7 @@ package final class HTTP3Session: MultiplexedSession {
         super.init(
             isServer: true,
             headLimits: configuration.headLimits,
-            streams: configuration.streams,
+            streams: configuration.maxConcurrentStreams,
             bufferPool: bufferPool
         )
     }
@@ -75,7 +75,7 @@ package final class HTTP3Session: MultiplexedSession {
                 asks_for_certificate: self.configuration.requestsClientCertificate,
                 handshake_timeout: self.configuration.timeouts.handshake,
                 idle_timeout: self.configuration.timeouts.idle,
-                streams: UInt64(self.configuration.streams),
+                streams: UInt64(self.configuration.maxConcurrentStreams),
                 stream_window: UInt64(StreamReceiveWindow.initialSize),
                 connection_window: UInt64(HTTP3Configuration.connectionWindow),
                 section_size: UInt64(self.headLimits.sectionSize)
@@ -93,7 +93,7 @@ package final class HTTP3Session: MultiplexedSession {
     }
 
     /// Keeps the session clock monotonic, because the library aborts if time goes backwards.
-    private func advance(to now: UInt64) -> UInt64 {
+    private func advanceClock(to now: UInt64) -> UInt64 {
         self.now = max(self.now, now)
         return self.now
     }
@@ -110,14 +110,16 @@ package final class HTTP3Session: MultiplexedSession {
         now: UInt64
     ) {
         guard self.state == .open else { return }
-        self.updateState(quic_read(self.handle, quic_bytes(datagram), quic_bytes(client), ecn, self.advance(to: now)))
+        self.updateState(
+            quic_read(self.handle, quic_bytes(datagram), quic_bytes(client), ecn, self.advanceClock(to: now))
+        )
     }
 
     /// The time at which to call ``handleTimeout(now:)``.
     package var nextDeadline: UInt64 { self.state == .open ? quic_next_time(self.handle) : .max }
 
     package func handleTimeout(now: UInt64) {
-        if self.state == .open { self.updateState(quic_wake(self.handle, self.advance(to: now))) }
+        if self.state == .open { self.updateState(quic_wake(self.handle, self.advanceClock(to: now))) }
     }
 
     private func updateState(_ state: quic_state) {
@@ -146,12 +148,12 @@ package final class HTTP3Session: MultiplexedSession {
     // MARK: Handshake callbacks
 
     func issueID(to buffer: UnsafeMutablePointer<UInt8>, token: UnsafeMutablePointer<UInt8>) -> Bool {
-        guard self.ids.count < HTTP3Configuration.connectionIDsMax else {
+        guard self.connectionIDs.count < HTTP3Configuration.maxConnectionIDs else {
             self.end(after: .connectionIDFlood)
             return false
         }
         guard let (id, key) = self.host.issueID() else { return false }
-        self.ids.append(id)
+        self.connectionIDs.append(id)
         return id.withBytes { bytes in
             UnsafeMutableRawBufferPointer(start: buffer, count: ConnectionID.size).copyMemory(from: bytes)
             return key.statelessResetSecret.withUnsafeBytes {
@@ -162,7 +164,7 @@ package final class HTTP3Session: MultiplexedSession {
 
     func retire(_ bytes: UnsafeRawBufferPointer) {
         guard let id = ConnectionID(bytes) else { return }
-        self.ids.removeAll { $0 == id }
+        self.connectionIDs.removeAll { $0 == id }
         self.host.retire(id)
     }
 
@@ -207,19 +209,19 @@ package final class HTTP3Session: MultiplexedSession {
         return stream
     }
 
-    func forget(_ stream: HTTP3Stream) { self.libraryStreams[stream.id] = nil }
+    func removeLibraryStream(_ stream: HTTP3Stream) { self.libraryStreams[stream.id] = nil }
 
     /// Counts a stream reset before its request started.
     ///
     /// Returns whether the connection stays open.
     func unusedStreamWasReset() -> Bool {
-        self.unusedStreams += 1
-        if self.unusedStreams > HTTP3Configuration.unusedStreamsMax { self.end(after: .rapidReset) }
+        self.unusedStreamCount += 1
+        if self.unusedStreamCount > HTTP3Configuration.maxUnusedStreams { self.end(after: .rapidReset) }
         return !self.ignoresInput
     }
 
     /// Enables keep-alive, which prevents an idle timeout while the client waits for a response.
-    package func keepAlive(_ isEnabled: Bool) {
+    package func setKeepAlive(_ isEnabled: Bool) {
         // Chromium gives up after 30 s of silence.
         quic_keep_alive(self.handle, isEnabled ? min(10_000_000_000, self.configuration.timeouts.idle / 3) : 0)
     }
@@ -251,8 +253,8 @@ package final class HTTP3Session: MultiplexedSession {
     /// Writes the packets that can be sent now.
     ///
     /// Returns true if it stopped early to be fair to other connections.
-    package func produce(into sink: some PacketSink, now: UInt64) -> Bool {
-        let now = self.advance(to: now)
+    package func writeOutput(into sink: some PacketSink, now: UInt64) -> Bool {
+        let now = self.advanceClock(to: now)
         self.hasOutput = false
         var budget = Int(quic_burst_size(self.handle))
         var destination = quic_destination()
@@ -319,7 +321,7 @@ package protocol QUICSessionDelegate: AnyObject {
 
 /// Receives a QUIC connection's outbound packets.
 package protocol PacketSink: AnyObject {
-    /// The buffer for the next packet, with room for ``QUICPacket/sizeMax`` bytes.
+    /// The buffer for the next packet, with room for ``QUICPacket/maxSize`` bytes.
     var packetBuffer: UnsafeMutableRawPointer { get }
 
     /// Sends `count` bytes from `packetBuffer` with the given ECN bits.

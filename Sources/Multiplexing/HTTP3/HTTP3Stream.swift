@@ -4,7 +4,7 @@ import HTTPWire
 /// A stream of a client's HTTP/3 connection.
 final class HTTP3Stream: MessageStream {
     /// The maximum number of body bytes passed to the library at once.
-    private static let chunkSizeMax = 16_384
+    private static let maxChunkSize = 16_384
 
     let id: Int64
     private unowned(unsafe) let session: HTTP3Session
@@ -16,7 +16,7 @@ final class HTTP3Stream: MessageStream {
     /// Body chunks retained for retransmission, oldest first.
     private var unacknowledgedChunks: [UnsafeMutableRawBufferPointer] = []
     /// The acknowledged bytes of the first chunk.
-    private var acknowledged = 0
+    private var acknowledgedBytes = 0
     private var isClosedByLibrary = false
 
     init(_ id: Int64, session: HTTP3Session) {
@@ -24,7 +24,7 @@ final class HTTP3Stream: MessageStream {
         self.session = session
         super.init(of: session)
         let section = session.bufferPool.takeRequest()
-        section.begin(limit: session.headLimits.headerSize)
+        section.begin(sizeLimit: session.headLimits.headerSize)
         self.section = section
     }
 
@@ -47,7 +47,7 @@ final class HTTP3Stream: MessageStream {
     }
 
     func headersEnded(endsStream: Bool) {
-        guard self.input == .section else { return self.finishSection(endsStream: true) }
+        guard self.inboundState == .section else { return self.finishSection(endsStream: true) }
         // FIN may arrive separately from the headers. Without waiting, such a GET would appear to have a body.
         self.isHeadPending = true
         if endsStream {
@@ -89,8 +89,8 @@ final class HTTP3Stream: MessageStream {
 
     func requestAborted(isMalformed: Bool) {
         if isMalformed {
-            self.input = .malformed
-        } else if self.input == .complete || self.output == .complete {
+            self.inboundState = .malformed
+        } else if self.inboundState == .complete || self.outboundState == .complete {
             // A client that has its response may reset its sending side and keep reading (RFC 9114 section 4.1).
             return
         } else {
@@ -105,13 +105,15 @@ final class HTTP3Stream: MessageStream {
 
     // MARK: The response
 
-    override func submitInterim(_ table: OutboundHeaderList) {
-        self.session.withHandle { quic_submit_interim($0, self.id, table.headers, UInt(table.count)) }
+    override func submitInterim(_ headerList: OutboundHeaderList) {
+        self.session.withHandle { quic_submit_interim($0, self.id, headerList.headers, UInt(headerList.count)) }
     }
 
-    override func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) {
-        table.markNeverIndexed(self.sensitiveHeaderNames)
-        self.session.withHandle { quic_submit_response($0, self.id, table.headers, UInt(table.count), hasBody) }
+    override func submitResponse(_ headerList: OutboundHeaderList, hasBody: Bool) {
+        headerList.markNeverIndexed(self.sensitiveHeaderNames)
+        self.session.withHandle {
+            quic_submit_response($0, self.id, headerList.headers, UInt(headerList.count), hasBody)
+        }
     }
 
     override func resumeBody() { self.session.withHandle { quic_resume($0, self.id) } }
@@ -122,8 +124,8 @@ final class HTTP3Stream: MessageStream {
         let waiting = delegate.pendingOutboundBytes
         let isBlocked =
             !self.unacknowledgedChunks.isEmpty
-            && self.session.unacknowledgedBytes >= HTTP3Configuration.unacknowledgedMax
-        let count = isBlocked ? 0 : min(waiting, Self.chunkSizeMax)
+            && self.session.unacknowledgedBytes >= HTTP3Configuration.maxUnacknowledged
+        let count = isBlocked ? 0 : min(waiting, Self.maxChunkSize)
         if count > 0 {
             let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: count, alignment: 1)
             delegate.drainOutbound(into: copy)
@@ -132,25 +134,25 @@ final class HTTP3Stream: MessageStream {
             chunk = quic_bytes(UnsafeRawBufferPointer(copy))
             self.enqueueEvents(.writable)
         }
-        guard count == waiting, self.output == .complete else {
+        guard count == waiting, self.outboundState == .complete else {
             self.isBodyDeferred = count == 0
             return .goes_on
         }
-        defer { self.session.wasSent(self) }
+        defer { self.session.markSent(self) }
         guard let trailers = self.trailers.take() else { return .ends }
         trailers.withUnsafeBytes { text in
-            let table = self.table(of: text)
-            quic_submit_trailers(self.session.handle, self.id, table.headers, UInt(table.count))
+            let headerList = self.headerList(of: text)
+            quic_submit_trailers(self.session.handle, self.id, headerList.headers, UInt(headerList.count))
         }
         return .ends_with_trailers
     }
 
     /// Releases body bytes that the client has acknowledged.
     func acknowledge(_ count: Int) {
-        self.acknowledged += count
+        self.acknowledgedBytes += count
         var done = 0
-        while done < self.unacknowledgedChunks.count, self.unacknowledgedChunks[done].count <= self.acknowledged {
-            self.acknowledged -= self.unacknowledgedChunks[done].count
+        while done < self.unacknowledgedChunks.count, self.unacknowledgedChunks[done].count <= self.acknowledgedBytes {
+            self.acknowledgedBytes -= self.unacknowledgedChunks[done].count
             self.release(self.unacknowledgedChunks[done])
             done += 1
         }
@@ -170,7 +172,7 @@ final class HTTP3Stream: MessageStream {
         guard !self.isClosedByLibrary else { return }
         let code = self.resetCode ?? .noError
         if self.isSent, code == .noError {
-            let reason: HTTP3ErrorCode = self.input == .malformed ? .messageError : .noError
+            let reason: HTTP3ErrorCode = self.inboundState == .malformed ? .messageError : .noError
             quic_stop_reading(self.session.handle, self.id, reason.rawValue)
         } else {
             quic_reset(self.session.handle, self.id, HTTP3ErrorCode(code).rawValue)
@@ -185,6 +187,6 @@ final class HTTP3Stream: MessageStream {
         for chunk in self.unacknowledgedChunks { self.release(chunk) }
         self.unacknowledgedChunks = []
         self.session.streamClosed(self, self.isSent ? .noError : .cancel)
-        self.session.forget(self)
+        self.session.removeLibraryStream(self)
     }
 }

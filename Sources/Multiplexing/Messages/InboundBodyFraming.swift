@@ -27,7 +27,7 @@ enum InboundBodyFraming: Equatable {
             delegate.bufferInbound(data)
         case .tunnel: delegate.bufferInbound(data)
         case .chunked:
-            withUnsafeTemporaryAllocation(byteCount: ChunkSizeLine.lengthMax, alignment: 1) { line in
+            withUnsafeTemporaryAllocation(byteCount: ChunkSizeLine.maxLength, alignment: 1) { line in
                 let count = ChunkSizeLine.write(UInt64(data.count), into: line)
                 delegate.bufferInbound(UnsafeRawBufferPointer(rebasing: line[..<count]))
             }

@@ -18,31 +18,31 @@ struct OutboundHead {
     private(set) var framing = Framing.none
     private(set) var status = 0
     /// Whether this is a HEAD request, whose response has no body.
-    private(set) var isHead = false
+    private(set) var isHeadRequest = false
     /// The requested protocol upgrade, if any.
     private(set) var upgradeRequest: UpgradeRequest?
     /// The index of the first used entry in the header list.
-    private(set) var firstHeader = 0
+    private(set) var firstHeaderIndex = 0
 
     // Collected while reading the headers.
     private var host = UnsafeRawBufferPointer(start: nil, count: 0)
     private var clientScheme = UnsafeRawBufferPointer(start: nil, count: 0)
     private var upgrade: UnsafeRawBufferPointer?
-    private var key: WebSocketKey?
+    private var webSocketKey: WebSocketKey?
     private var isGRPC = false
 
     /// Translates a response head; nil if it is malformed.
     ///
     /// `isGRPC` marks the response to a gRPC call.
-    init?(response text: UnsafeRawBufferPointer, to table: OutboundHeaderList, isGRPC: Bool) {
-        table.clear(reserving: 1)
+    init?(response text: UnsafeRawBufferPointer, to headerList: OutboundHeaderList, isGRPC: Bool) {
+        headerList.clear(reserving: 1)
         var lines = CRLFLineReader(text)
         guard let line = lines.next(), line.count >= 12, line.begins(with: "HTTP/1.1 ") else { return nil }
         let status = UnsafeRawBufferPointer(rebasing: line[9..<12])
         self.status = status.reduce(0) { $0 * 10 + Int($1 &- 0x30) }
         // HTTP/2 accepts an upgrade with status 200 and no Sec-WebSocket-Accept (RFC 8441 section 5).
         let isUpgrade = self.status == 101
-        table.set(0, UnsafeRawBufferPointer(":status"), isUpgrade ? UnsafeRawBufferPointer("200") : status)
+        headerList.set(0, UnsafeRawBufferPointer(":status"), isUpgrade ? UnsafeRawBufferPointer("200") : status)
         while let line = lines.next() {
             guard !line.isEmpty else {
                 self.length = lines.position
@@ -57,7 +57,7 @@ struct OutboundHead {
                 self.framing = .length(0)
                 continue
             }
-            self.add(header, to: table)
+            self.add(header, to: headerList)
         }
         return nil
     }
@@ -65,48 +65,48 @@ struct OutboundHead {
     /// Translates a request head; nil if it is malformed.
     ///
     /// `scheme` is used if X-Forwarded-Proto is absent.
-    init?(request text: UnsafeRawBufferPointer, to table: OutboundHeaderList, scheme: StaticString) {
+    init?(request text: UnsafeRawBufferPointer, to headerList: OutboundHeaderList, scheme: StaticString) {
         // Reserve the pseudo-headers, four of which are always present.
-        table.clear(reserving: 5)
+        headerList.clear(reserving: 5)
         var lines = CRLFLineReader(text)
         guard let line = lines.next(), let methodEnd = line.firstIndex(of: 0x20),
             let targetEnd = line.lastIndex(of: 0x20), methodEnd < targetEnd
         else { return nil }
         let method = UnsafeRawBufferPointer(rebasing: line[..<methodEnd])
         let target = UnsafeRawBufferPointer(rebasing: line[(methodEnd + 1)..<targetEnd])
-        self.isHead = method.equals("HEAD")
+        self.isHeadRequest = method.equals("HEAD")
         while let line = lines.next() {
             guard !line.isEmpty else {
                 self.length = lines.position
                 break
             }
             guard let header = SerializedHeader(line) else { return nil }
-            self.add(header, to: table)
+            self.add(header, to: headerList)
         }
         guard self.length > 0 else { return nil }
         // Some gRPC implementations reject calls without this header.
-        if self.isGRPC { table.add(UnsafeRawBufferPointer("te"), UnsafeRawBufferPointer("trailers")) }
+        if self.isGRPC { headerList.add(UnsafeRawBufferPointer("te"), UnsafeRawBufferPointer("trailers")) }
         if let upgrade = self.upgrade {
-            self.upgradeRequest = UpgradeRequest(name: String(decoding: upgrade, as: UTF8.self), key: self.key)
-            table.remove("content-length")
-            table.set(0, UnsafeRawBufferPointer(":method"), UnsafeRawBufferPointer("CONNECT"))
-            table.set(1, UnsafeRawBufferPointer(":protocol"), upgrade)
+            self.upgradeRequest = UpgradeRequest(name: String(decoding: upgrade, as: UTF8.self), key: self.webSocketKey)
+            headerList.remove("content-length")
+            headerList.set(0, UnsafeRawBufferPointer(":method"), UnsafeRawBufferPointer("CONNECT"))
+            headerList.set(1, UnsafeRawBufferPointer(":protocol"), upgrade)
         } else {
-            self.firstHeader = 1
-            table.set(1, UnsafeRawBufferPointer(":method"), method)
+            self.firstHeaderIndex = 1
+            headerList.set(1, UnsafeRawBufferPointer(":method"), method)
         }
         let hasForwardedScheme = self.clientScheme.equals("https") || self.clientScheme.equals("http")
-        table.set(
+        headerList.set(
             2,
             UnsafeRawBufferPointer(":scheme"),
             hasForwardedScheme ? self.clientScheme : UnsafeRawBufferPointer(scheme)
         )
-        table.set(3, UnsafeRawBufferPointer(":authority"), self.host)
-        table.set(4, UnsafeRawBufferPointer(":path"), target)
+        headerList.set(3, UnsafeRawBufferPointer(":authority"), self.host)
+        headerList.set(4, UnsafeRawBufferPointer(":path"), target)
     }
 
     /// Adds a header unless it is hop-by-hop, and records what it says about the message.
-    private mutating func add(_ header: SerializedHeader, to table: OutboundHeaderList) {
+    private mutating func add(_ header: SerializedHeader, to headerList: OutboundHeaderList) {
         var isSensitive = false
         switch KnownHeader(header.name) {
         case .connection, .keepAlive, .proxyConnection, .te: return
@@ -126,7 +126,7 @@ struct OutboundHead {
         case .other: self.inspect(header)
         default: break
         }
-        table.add(header.name, header.value, isSensitive: isSensitive)
+        headerList.add(header.name, header.value, isSensitive: isSensitive)
     }
 
     /// Records values such as the WebSocket key.
@@ -135,7 +135,7 @@ struct OutboundHead {
         case 12 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("content-type")):
             self.isGRPC = header.value.isGRPC
         case 17 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("sec-websocket-key")):
-            self.key = WebSocketKey(String(decoding: header.value, as: UTF8.self))
+            self.webSocketKey = WebSocketKey(String(decoding: header.value, as: UTF8.self))
         default: break
         }
     }

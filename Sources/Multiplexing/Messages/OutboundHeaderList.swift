@@ -14,11 +14,11 @@ final class OutboundHeaderList {
     deinit { self.headers.deallocate() }
 
     /// The number of leading entries reserved for pseudo-headers.
-    private var reserved = 0
+    private var pseudoHeaderCount = 0
 
     /// Empties the list and reserves leading entries for pseudo-headers, which are filled in later.
     func clear(reserving reservedCount: Int = 0) {
-        self.reserved = reservedCount
+        self.pseudoHeaderCount = reservedCount
         self.count = reservedCount
     }
 
@@ -55,7 +55,7 @@ final class OutboundHeaderList {
     /// Keeps the headers with these lowercase names out of the compression table.
     func markNeverIndexed(_ names: [[UInt8]]) {
         guard !names.isEmpty else { return }
-        for index in self.reserved..<self.count {
+        for index in self.pseudoHeaderCount..<self.count {
             let text = UnsafeRawBufferPointer(start: self.headers[index].name, count: self.headers[index].namelen)
             if names.contains(where: { $0.withUnsafeBytes { ASCII.equals(text, lowercase: $0) } }) {
                 self.headers[index].flags |= UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue)
@@ -65,8 +65,8 @@ final class OutboundHeaderList {
 
     /// Removes all headers with this lowercase name.
     func remove(_ name: StaticString) {
-        var kept = self.reserved
-        for index in self.reserved..<self.count {
+        var kept = self.pseudoHeaderCount
+        for index in self.pseudoHeaderCount..<self.count {
             let text = UnsafeRawBufferPointer(start: self.headers[index].name, count: self.headers[index].namelen)
             if ASCII.equals(text, lowercase: UnsafeRawBufferPointer(name)) { continue }
             self.headers[kept] = self.headers[index]

@@ -81,7 +81,7 @@ struct OutboundMessageParser {
         switch event {
         case .data(let count): return .payload(count)
         case .framing(let count): return isTrailer ? .trailer(count) : .framing(count)
-        case .replaced(let count, _), .repaired(let count, _), .drop(let count): return .framing(count)
+        case .nonCanonicalSizeLine(let count, _), .repaired(let count, _), .drop(let count): return .framing(count)
         case .end(let count):
             self.state = .finished
             return .end(count)

@@ -38,9 +38,9 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     /// Creates an ID in the node-issued layout.
-    init(_ kind: Kind, block: [UInt8], slot: Int) {
+    init(_ kind: Kind, block: [UInt8], socketSlot: Int) {
         withUnsafeMutableBytes(of: &self.words) { storage in
-            storage.copyBytes(from: [kind.rawValue] + block + [UInt8(slot) ^ block[0], block[1], block[2]])
+            storage.copyBytes(from: [kind.rawValue] + block + [UInt8(socketSlot) ^ block[0], block[1], block[2]])
             storage[storage.count - 1] = UInt8(Self.size)
         }
     }
@@ -62,7 +62,7 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     /// The socket index; valid only if ``kind`` is not nil.
-    package var slot: Int { self.withBytes { Int($0[Self.slotOffsets.slot] ^ $0[Self.slotOffsets.mask]) } }
+    package var socketSlot: Int { self.withBytes { Int($0[Self.slotOffsets.slot] ^ $0[Self.slotOffsets.mask]) } }
 
     /// The encrypted block; valid only if ``kind`` is not nil.
     var block: [UInt8] { self.withBytes { Array($0[1...16]) } }

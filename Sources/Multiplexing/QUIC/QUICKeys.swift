@@ -59,7 +59,7 @@ package struct QUICKeys: Sendable {
         /// The key for TLS session tickets.
         let ticketKey: [UInt8]
         /// Authenticates packets between hosts.
-        let relay: HMACSHA256
+        let relayMAC: HMACSHA256
 
         fileprivate init(_ secret: SymmetricKey) {
             let root = HMACSHA256(
@@ -70,7 +70,7 @@ package struct QUICKeys: Sendable {
             self.addressTokenSecret = derive("tokens")
             self.statelessResetSecret = derive("resets")
             self.ticketKey = derive("tickets 1") + derive("tickets 2")
-            self.relay = HMACSHA256(key: SymmetricKey(data: derive("relay")))
+            self.relayMAC = HMACSHA256(key: SymmetricKey(data: derive("relay")))
         }
 
         /// Creates a connection ID that routes packets to the socket at index `slot` in a socket group.
@@ -79,7 +79,7 @@ package struct QUICKeys: Sendable {
             let used = block.count
             block += repeatElement(0, count: AES128.size - used)
             block.withUnsafeMutableBytes { quic_random($0.baseAddress?.advanced(by: used), UInt(AES128.size - used)) }
-            return ConnectionID(.client, block: self.connectionIDCipher.encrypt(block), slot: slot)
+            return ConnectionID(.client, block: self.connectionIDCipher.encrypt(block), socketSlot: slot)
         }
 
         /// Decrypts an ID's socket group.

@@ -2,7 +2,7 @@ import CQUIC
 
 /// A view of a datagram's version-independent QUIC header (RFC 8999), which can also write stateless responses.
 ///
-/// Each `write` method needs a buffer of ``sizeMax`` bytes and returns the response's length, or 0 for no response.
+/// Each `write` method needs a buffer of ``maxSize`` bytes and returns the response's length, or 0 for no response.
 /// Responses are always shorter than the packet that triggered them.
 package struct QUICPacket {
     package enum Form {
@@ -14,9 +14,9 @@ package struct QUICPacket {
     }
 
     /// The maximum size of an outbound datagram.
-    package static let sizeMax = Int(QUIC_PACKET_MAX)
+    package static let maxSize = Int(QUIC_PACKET_MAX)
     /// The minimum size of a datagram that opens a connection (RFC 9000 section 14.1).
-    private static let initialSizeMin = 1_200
+    private static let minInitialSize = 1_200
 
     package let form: Form
     package let datagram: UnsafeRawBufferPointer
@@ -46,7 +46,7 @@ package struct QUICPacket {
 
     /// Writes a Version Negotiation packet.
     package func writeVersionNegotiation(to target: UnsafeMutableRawPointer) -> Int {
-        guard self.datagram.count >= Self.initialSizeMin else { return 0 }
+        guard self.datagram.count >= Self.minInitialSize else { return 0 }
         return max(0, quic_write_versions(target, quic_bytes(self.source), quic_bytes(self.destination)))
     }
 

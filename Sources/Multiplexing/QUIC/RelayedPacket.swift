@@ -49,14 +49,14 @@ package struct RelayedPacket: Equatable {
     /// Serializes the datagram for the other host's socket at index `slot`.
     package func datagram(_ kind: ConnectionID.Kind, slot: Int, keys: QUICKeys) -> [UInt8] {
         var bytes: [UInt8] = [0x40]
-        ConnectionID(kind, block: [UInt8](repeating: 0, count: 16), slot: slot).withBytes { bytes += $0 }
+        ConnectionID(kind, block: [UInt8](repeating: 0, count: 16), socketSlot: slot).withBytes { bytes += $0 }
         bytes += [UInt8(self.ingress.port >> 8), UInt8(self.ingress.port & 255), UInt8(self.ingress.slot)]
         bytes += [self.ecn] + self.addresses + self.packet
         return bytes + Self.mac(of: bytes, key: keys.current)
     }
 
     private static func mac(of bytes: [UInt8], key: QUICKeys.Key) -> [UInt8] {
-        Array(key.relay.authenticationCode(of: bytes).prefix(Self.macSize))
+        Array(key.relayMAC.authenticationCode(of: bytes).prefix(Self.macSize))
     }
 
     package static func == (one: Self, other: Self) -> Bool {

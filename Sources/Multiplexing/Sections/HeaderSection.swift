@@ -12,11 +12,11 @@ class HeaderSection {
     }
 
     /// The maximum size of the translated section.
-    final var limit = 0
+    final var sizeLimit = 0
     final var violation: Violation?
 
-    func begin(limit: Int) {
-        self.limit = limit
+    func begin(sizeLimit: Int) {
+        self.sizeLimit = sizeLimit
         self.violation = nil
     }
 

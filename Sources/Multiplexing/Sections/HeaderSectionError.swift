@@ -35,7 +35,7 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     case connectUnsupported
 
     /// A description for logs.
-    package var rule: String {
+    package var message: String {
         switch self {
         case .malformedName: "header name is not a lowercase token"
         case .malformedValue: "header value has a control character or surrounding whitespace"

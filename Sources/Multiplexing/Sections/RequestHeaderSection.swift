@@ -11,7 +11,7 @@ final class RequestHeaderSection: HeaderSection {
         /// Whether this is an extended CONNECT (RFC 8441), the equivalent of an HTTP/1.1 Upgrade.
         var isExtendedConnect = false
         /// The generated WebSocket key that the backend must accept.
-        var key: WebSocketKey?
+        var webSocketKey: WebSocketKey?
     }
 
     /// The ranges of the pseudo-header values in ``pseudoText``.
@@ -44,15 +44,15 @@ final class RequestHeaderSection: HeaderSection {
         }
     }
 
-    private var text = ReusableByteBuffer()
+    private var headBuffer = ReusableByteBuffer()
     private var pseudoText = ReusableByteBuffer(capacity: 256)
-    private var pseudo = PseudoHeaders()
+    private var pseudoHeaders = PseudoHeaders()
     /// The joined cookies.
     ///
     /// HTTP/2 may split them over several headers, but HTTP/1.1 may not (RFC 9113 section 8.2.3).
     private var cookies = ReusableByteBuffer(capacity: 256)
     private var hasRequestLine = false
-    private var length: UInt64?
+    private var contentLength: UInt64?
     /// Whether servers expect a Content-Length even for an empty body (RFC 9110 section 8.6).
     private var methodImpliesBody = false
     private var metadata = Metadata()
@@ -63,15 +63,15 @@ final class RequestHeaderSection: HeaderSection {
     /// `randomWord` must return unpredictable bits.
     init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
 
-    override func begin(limit: Int) {
-        super.begin(limit: limit)
-        self.text.clear()
+    override func begin(sizeLimit: Int) {
+        super.begin(sizeLimit: sizeLimit)
+        self.headBuffer.clear()
         self.pseudoText.clear()
         self.cookies.clear()
-        self.pseudo = PseudoHeaders()
+        self.pseudoHeaders = PseudoHeaders()
         self.metadata = Metadata()
         self.hasRequestLine = false
-        self.length = nil
+        self.contentLength = nil
         self.methodImpliesBody = false
     }
 
@@ -82,18 +82,18 @@ final class RequestHeaderSection: HeaderSection {
             return
         }
         if !self.hasRequestLine { try self.writeRequestLine() }
-        let isTooLong = self.text.count + self.cookies.count >= self.limit
+        let isTooLong = self.headBuffer.count + self.cookies.count >= self.sizeLimit
         switch try KnownHeader(checking: name, value) {
         case .te:
             // TE is hop-by-hop and is not forwarded. Every HTTP/2 hop supports trailers.
             guard ASCII.equals(value, lowercase: UnsafeRawBufferPointer("trailers")) else {
                 throw .connectionSpecificHeader
             }
-        case .host where self.pseudo.authority != nil:
-            guard self.isAuthority(value) else { throw .differingHosts }
+        case .host where self.pseudoHeaders.authority != nil:
+            guard self.matchesAuthority(value) else { throw .differingHosts }
         case .contentLength:
-            guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
-            self.length = length
+            guard self.contentLength == nil, let contentLength = value.contentLength else { throw .malformedLength }
+            self.contentLength = contentLength
         case _ where isTooLong: break
         case .cookie:
             if self.cookies.count > 0 { self.cookies.append("; ") }
@@ -102,20 +102,21 @@ final class RequestHeaderSection: HeaderSection {
             if name.equals("content-type") { self.metadata.isGRPC = value.isGRPC }
             // Drop a client-supplied key, which would conflict with the generated one.
             if self.metadata.isExtendedConnect, name.equals("sec-websocket-key") { return }
-            self.text.appendLine(name, value)
+            self.headBuffer.appendLine(name, value)
         }
     }
 
     private func addPseudo(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         guard HeaderSyntax.isValidValue(value) else { throw .malformedValue }
         let start = self.pseudoText.count
-        try self.pseudo.record(name, ByteRange(from: start, to: start + value.count))
+        try self.pseudoHeaders.record(name, ByteRange(from: start, to: start + value.count))
         self.pseudoText.append(value)
     }
 
-    private func isAuthority(_ host: UnsafeRawBufferPointer) -> Bool {
+    private func matchesAuthority(_ host: UnsafeRawBufferPointer) -> Bool {
         let text = self.pseudoText.bytes
-        guard let authority = self.pseudo.authority?.slice(of: text), let scheme = self.pseudo.scheme?.slice(of: text)
+        guard let authority = self.pseudoHeaders.authority?.slice(of: text),
+            let scheme = self.pseudoHeaders.scheme?.slice(of: text)
         else {
             return false
         }
@@ -126,10 +127,12 @@ final class RequestHeaderSection: HeaderSection {
     private func writeRequestLine() throws(HeaderSectionError) {
         self.hasRequestLine = true
         let text = self.pseudoText.bytes
-        guard let method = self.pseudo.method?.slice(of: text) else { throw .missingPseudoHeader }
-        let upgradeProtocol = self.pseudo.upgradeProtocol?.slice(of: text)
+        guard let method = self.pseudoHeaders.method?.slice(of: text) else { throw .missingPseudoHeader }
+        let upgradeProtocol = self.pseudoHeaders.upgradeProtocol?.slice(of: text)
         guard !method.equals("CONNECT") || upgradeProtocol != nil else { throw .connectUnsupported }
-        guard let scheme = self.pseudo.scheme?.slice(of: text), let path = self.pseudo.path?.slice(of: text) else {
+        guard let scheme = self.pseudoHeaders.scheme?.slice(of: text),
+            let path = self.pseudoHeaders.path?.slice(of: text)
+        else {
             throw .missingPseudoHeader
         }
         guard HeaderSyntax.isToken(method) else { throw .malformedMethod }
@@ -139,13 +142,13 @@ final class RequestHeaderSection: HeaderSection {
         guard isRooted, HeaderSyntax.isValidTarget(path) else { throw .malformedPath }
         self.metadata.isHead = method.equals("HEAD")
         self.methodImpliesBody = method.equals("POST") || method.equals("PUT") || method.equals("PATCH")
-        if upgradeProtocol == nil { self.text.append(method) } else { self.text.append("GET") }
-        self.text.append(" ")
-        self.text.append(path)
-        self.text.append(" HTTP/1.1\r\n")
-        if let authority = self.pseudo.authority?.slice(of: text) {
+        if upgradeProtocol == nil { self.headBuffer.append(method) } else { self.headBuffer.append("GET") }
+        self.headBuffer.append(" ")
+        self.headBuffer.append(path)
+        self.headBuffer.append(" HTTP/1.1\r\n")
+        if let authority = self.pseudoHeaders.authority?.slice(of: text) {
             guard !authority.isEmpty else { throw .missingPseudoHeader }
-            self.text.appendLine(UnsafeRawBufferPointer("Host"), authority)
+            self.headBuffer.appendLine(UnsafeRawBufferPointer("Host"), authority)
         }
         if let upgradeProtocol { try self.writeUpgrade(for: upgradeProtocol, method: method) }
     }
@@ -161,36 +164,36 @@ final class RequestHeaderSection: HeaderSection {
         }
         self.metadata.isExtendedConnect = true
         // If the backend declines the upgrade, the client's next bytes are not a request, so close afterwards.
-        self.text.append("Connection: close, Upgrade\r\n")
-        self.text.appendLine(UnsafeRawBufferPointer("Upgrade"), name)
+        self.headBuffer.append("Connection: close, Upgrade\r\n")
+        self.headBuffer.appendLine(UnsafeRawBufferPointer("Upgrade"), name)
         guard ASCII.equals(name, lowercase: UnsafeRawBufferPointer("websocket")) else { return }
-        let key = WebSocketKey((self.randomWord(), self.randomWord()))
-        self.text.append("Sec-WebSocket-Key: ")
-        self.text.append(string: key.value)
-        self.text.append("\r\n")
-        self.metadata.key = key
+        let webSocketKey = WebSocketKey((self.randomWord(), self.randomWord()))
+        self.headBuffer.append("Sec-WebSocket-Key: ")
+        self.headBuffer.append(string: webSocketKey.value)
+        self.headBuffer.append("\r\n")
+        self.metadata.webSocketKey = webSocketKey
     }
 
     override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         if !self.hasRequestLine { try self.writeRequestLine() }
-        if self.cookies.count > 0 { self.text.appendLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes) }
+        if self.cookies.count > 0 { self.headBuffer.appendLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes) }
         if self.metadata.isExtendedConnect {
-            guard self.length == nil else { throw .malformedLength }
+            guard self.contentLength == nil else { throw .malformedLength }
             self.metadata.body = .tunnel
-        } else if let length = self.length {
+        } else if let contentLength = self.contentLength {
             if endsStream {
-                guard length == 0 else { throw .malformedLength }
+                guard contentLength == 0 else { throw .malformedLength }
             } else {
-                self.metadata.body = .length(length)
+                self.metadata.body = .length(contentLength)
             }
-            self.text.appendContentLength(length)
+            self.headBuffer.appendContentLength(contentLength)
         } else if !endsStream {
             self.metadata.body = .chunked
-            self.text.append("Transfer-Encoding: chunked\r\n")
+            self.headBuffer.append("Transfer-Encoding: chunked\r\n")
         } else if self.methodImpliesBody {
-            self.text.append("Content-Length: 0\r\n")
+            self.headBuffer.append("Content-Length: 0\r\n")
         }
-        self.text.append("\r\n")
-        stream.requestArrived(self.metadata, head: self.text.bytes, endsStream: endsStream)
+        self.headBuffer.append("\r\n")
+        stream.requestArrived(self.metadata, head: self.headBuffer.bytes, endsStream: endsStream)
     }
 }

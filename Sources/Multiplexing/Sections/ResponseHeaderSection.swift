@@ -2,20 +2,20 @@ import HTTPWire
 
 /// Translates a backend's header section into an HTTP/1.1 response head.
 final class ResponseHeaderSection: HeaderSection {
-    private var text = ReusableByteBuffer()
+    private var headBuffer = ReusableByteBuffer()
     /// The status code, or 0 until it arrives.
     private var status = 0
-    private var length: UInt64?
+    private var contentLength: UInt64?
     private var isGRPC = false
     /// The upgrade requested on this stream, which a 2xx status accepts.
     private var upgradeRequest: UpgradeRequest?
 
     /// Resets the state for the next section.
     func begin(limit: Int, upgradeRequest: UpgradeRequest?) {
-        self.begin(limit: limit)
-        self.text.clear()
+        self.begin(sizeLimit: limit)
+        self.headBuffer.clear()
         self.status = 0
-        self.length = nil
+        self.contentLength = nil
         self.isGRPC = false
         self.upgradeRequest = upgradeRequest
     }
@@ -32,14 +32,14 @@ final class ResponseHeaderSection: HeaderSection {
         switch try KnownHeader(checking: name, value) {
         case .te: throw .connectionSpecificHeader
         case .contentLength:
-            guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
-            self.length = length
-        case _ where self.text.count >= self.limit: break
+            guard self.contentLength == nil, let contentLength = value.contentLength else { throw .malformedLength }
+            self.contentLength = contentLength
+        case _ where self.headBuffer.count >= self.sizeLimit: break
         default:
             // Dropped, because the proxy computes the accept value for the client's key.
             if self.upgradeRequest != nil, name.equals("sec-websocket-accept") { return }
             if name.equals("content-type") { self.isGRPC = value.isGRPC }
-            self.text.appendLine(name, value)
+            self.headBuffer.appendLine(name, value)
         }
     }
 
@@ -51,52 +51,54 @@ final class ResponseHeaderSection: HeaderSection {
         self.status = status
         if self.upgradeRequest != nil, 200..<300 ~= status {
             self.status = 101
-            self.text.append("HTTP/1.1 101 Switching Protocols\r\n")
+            self.headBuffer.append("HTTP/1.1 101 Switching Protocols\r\n")
             return
         }
-        self.text.append("HTTP/1.1 ")
-        self.text.append(value)
-        self.text.append(" ")
-        self.text.append(ReasonPhrase.of(status))
-        self.text.append("\r\n")
+        self.headBuffer.append("HTTP/1.1 ")
+        self.headBuffer.append(value)
+        self.headBuffer.append(" ")
+        self.headBuffer.append(ReasonPhrase.of(status))
+        self.headBuffer.append("\r\n")
     }
 
     override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         guard self.status > 0 else { throw .missingPseudoHeader }
         let body = try self.endHead(stream, endsStream: endsStream)
         let isFinal = self.status >= 200 || body == .tunnel
-        stream.responseArrived(head: self.text.bytes, body: body, isFinal: isFinal, endsStream: endsStream)
+        stream.responseArrived(head: self.headBuffer.bytes, body: body, isFinal: isFinal, endsStream: endsStream)
     }
 
     /// Completes the head, and returns the framing of the body.
     private func endHead(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) -> InboundBodyFraming {
         if self.status == 101, let upgradeRequest = self.upgradeRequest {
-            self.text.append(string: "Connection: Upgrade\r\nUpgrade: \(upgradeRequest.name)\r\n")
-            if let key = upgradeRequest.key { self.text.append(string: "Sec-WebSocket-Accept: \(key.acceptValue)\r\n") }
-            self.text.append("\r\n")
+            self.headBuffer.append(string: "Connection: Upgrade\r\nUpgrade: \(upgradeRequest.name)\r\n")
+            if let key = upgradeRequest.key {
+                self.headBuffer.append(string: "Sec-WebSocket-Accept: \(key.acceptValue)\r\n")
+            }
+            self.headBuffer.append("\r\n")
             return .tunnel
         }
         guard self.status >= 200 else {
-            guard !endsStream, self.length == nil else { throw .malformedLength }
-            self.text.append("\r\n")
+            guard !endsStream, self.contentLength == nil else { throw .malformedLength }
+            self.headBuffer.append("\r\n")
             return .none
         }
         var body = InboundBodyFraming.none
         if stream.isHeadRequest || self.status == 204 || self.status == 304 {
-            if let length = self.length { self.text.appendContentLength(length) }
+            if let contentLength = self.contentLength { self.headBuffer.appendContentLength(contentLength) }
         } else if endsStream {
-            guard self.length ?? 0 == 0 else { throw .malformedLength }
-            self.text.append("Content-Length: 0\r\n")
-        } else if let length = self.length, !self.isGRPC {
-            body = .length(length)
-            self.text.appendContentLength(length)
+            guard self.contentLength ?? 0 == 0 else { throw .malformedLength }
+            self.headBuffer.append("Content-Length: 0\r\n")
+        } else if let contentLength = self.contentLength, !self.isGRPC {
+            body = .length(contentLength)
+            self.headBuffer.appendContentLength(contentLength)
         } else {
             // gRPC needs trailers, which HTTP/1.1 allows only after a chunked body.
             body = .chunked
-            self.text.append("Transfer-Encoding: chunked\r\n")
+            self.headBuffer.append("Transfer-Encoding: chunked\r\n")
         }
         // A stream serves one exchange.
-        self.text.append("Connection: close\r\n\r\n")
+        self.headBuffer.append("Connection: close\r\n\r\n")
         return body
     }
 }

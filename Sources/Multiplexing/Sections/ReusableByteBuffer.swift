@@ -19,14 +19,14 @@ struct ReusableByteBuffer: ~Copyable {
     /// Empties the buffer and releases excess capacity.
     mutating func clear() {
         self.count = 0
-        guard self.capacity > Self.retainedCapacityMax else { return }
+        guard self.capacity > Self.maxRetainedCapacity else { return }
         self.base.deallocate()
-        self.base = .allocate(byteCount: Self.retainedCapacityMax, alignment: 8)
-        self.capacity = Self.retainedCapacityMax
+        self.base = .allocate(byteCount: Self.maxRetainedCapacity, alignment: 8)
+        self.capacity = Self.maxRetainedCapacity
     }
 
     /// The maximum capacity kept after `clear()`.
-    private static let retainedCapacityMax = 16_384
+    private static let maxRetainedCapacity = 16_384
 
     mutating func append(_ bytes: UnsafeRawBufferPointer) {
         guard let start = bytes.baseAddress else { return }

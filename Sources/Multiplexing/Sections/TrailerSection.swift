@@ -2,27 +2,27 @@ import HTTPWire
 
 /// Translates a trailer section into the trailer lines of a chunked body.
 final class TrailerSection: HeaderSection {
-    private var text = ReusableByteBuffer()
+    private var trailerBuffer = ReusableByteBuffer()
     /// The gRPC status trailers, which are forwarded alone if the section is too large.
     private var grpcStatusTrailers = ReusableByteBuffer(capacity: 256)
     /// The number of trailers received, and the limit.
-    private var (count, countMax) = (0, 0)
+    private var (count, maxCount) = (0, 0)
 
     /// Bytes of `grpc-message` that are forwarded when the section is too long.
-    private static let messageMax = 4_096
+    private static let maxMessage = 4_096
 
     func begin(_ limits: HeadLimits) {
-        self.begin(limit: limits.headerSize)
-        self.text.clear()
+        self.begin(sizeLimit: limits.headerSize)
+        self.trailerBuffer.clear()
         self.grpcStatusTrailers.clear()
-        (self.count, self.countMax) = (0, limits.headerCount)
+        (self.count, self.maxCount) = (0, limits.headerCount)
     }
 
     override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         guard name.first != UInt8(ascii: ":") else { throw .misplacedPseudoHeader }
         guard try KnownHeader(checking: name, value) != .te else { throw .connectionSpecificHeader }
         self.count += 1
-        if self.text.count < self.limit { self.text.appendLine(name, value) }
+        if self.trailerBuffer.count < self.sizeLimit { self.trailerBuffer.appendLine(name, value) }
         if name.equals("grpc-status") || name.equals("grpc-message") {
             self.grpcStatusTrailers.appendLine(name, Self.truncated(value))
         }
@@ -30,8 +30,8 @@ final class TrailerSection: HeaderSection {
 
     /// Truncates a message without splitting a percent escape.
     private static func truncated(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        guard message.count > self.messageMax else { return message }
-        let start = message.prefix(self.messageMax)
+        guard message.count > self.maxMessage else { return message }
+        let start = message.prefix(self.maxMessage)
         let cut = start.suffix(2).lastIndex(of: UInt8(ascii: "%")) ?? start.endIndex
         return UnsafeRawBufferPointer(rebasing: start[..<cut])
     }
@@ -39,9 +39,10 @@ final class TrailerSection: HeaderSection {
     override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         guard endsStream else { throw .unfinishedTrailers }
         // The empty line counts too.
-        let isTooLong = self.count > self.countMax || self.text.count + 2 > self.limit
+        let isTooLong = self.count > self.maxCount || self.trailerBuffer.count + 2 > self.sizeLimit
         try stream.messageEnded(
-            trailers: isTooLong && self.grpcStatusTrailers.count > 0 ? self.grpcStatusTrailers.bytes : self.text.bytes
+            trailers: isTooLong && self.grpcStatusTrailers.count > 0
+                ? self.grpcStatusTrailers.bytes : self.trailerBuffer.bytes
         )
     }
 }

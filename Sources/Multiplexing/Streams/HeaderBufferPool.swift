@@ -1,6 +1,6 @@
 /// Header buffers reused by all sessions of one event loop.
 package final class HeaderBufferPool {
-    let table = OutboundHeaderList()
+    let headerList = OutboundHeaderList()
     private let randomWord: () -> UInt64
     // Each is nil while borrowed, which outlasts a call only if a section spans several reads.
     private var request: RequestHeaderSection?

@@ -19,7 +19,7 @@ extension MessageStream {
     /// Call again with the remaining bytes, even if empty, until it returns ``WriteResult/nothing``.
     package func write(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         guard !self.isFinished else { return .nothing }
-        switch self.message.next(bytes) {
+        switch self.outboundParser.next(bytes) {
         case .head: return self.owner.isServer ? self.writeResponse(bytes) : self.writeRequest(bytes)
         case .payload(let count): return .payload(count)
         case .framing(let count): return .consumed(count)
@@ -35,68 +35,68 @@ extension MessageStream {
     }
 
     private func writeResponse(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
-        let table = self.owner.bufferPool.table
-        guard let head = OutboundHead(response: bytes, to: table, isGRPC: self.isGRPC) else { return .malformed }
+        let headerList = self.owner.bufferPool.headerList
+        guard let head = OutboundHead(response: bytes, to: headerList, isGRPC: self.isGRPC) else { return .malformed }
         let isTunnel = head.status == 101
         guard head.status >= 200 || isTunnel else {
-            self.submitInterim(table)
+            self.submitInterim(headerList)
             return .consumed(head.length)
         }
         let hasBody = isTunnel || !(self.isHeadRequest || head.status == 204 || head.status == 304)
         guard hasBody, isTunnel || head.framing != .none else {
             // This would be a close-delimited body.
             guard !hasBody else { return .malformed }
-            self.finishResponse(table)
+            self.finishResponse(headerList)
             return .consumed(head.length)
         }
         if head.framing == .length(0), !isTunnel {
-            self.finishResponse(table)
+            self.finishResponse(headerList)
         } else {
-            self.output = .started
+            self.outboundState = .started
             self.isTunnel = isTunnel
-            self.message.beginBody(head.framing, isTunnel: isTunnel)
-            self.submitResponse(table, hasBody: true)
+            self.outboundParser.beginBody(head.framing, isTunnel: isTunnel)
+            self.submitResponse(headerList, hasBody: true)
         }
         return .consumed(head.length)
     }
 
     /// Sends a response without a body.
-    private func finishResponse(_ table: OutboundHeaderList) {
-        self.message.beginBody(.none, isTunnel: false)
-        self.output = .complete
-        self.recordGRPCStatus(table)
-        self.submitResponse(table, hasBody: false)
-        self.owner.wasSent(self)
+    private func finishResponse(_ headerList: OutboundHeaderList) {
+        self.outboundParser.beginBody(.none, isTunnel: false)
+        self.outboundState = .complete
+        self.recordGRPCStatus(headerList)
+        self.submitResponse(headerList, hasBody: false)
+        self.owner.markSent(self)
     }
 
-    func recordGRPCStatus(_ table: OutboundHeaderList) {
-        guard self.isGRPC, let status = table.value(of: "grpc-status") else { return }
+    func recordGRPCStatus(_ headerList: OutboundHeaderList) {
+        guard self.isGRPC, let status = headerList.value(of: "grpc-status") else { return }
         self.grpcStatus = Int(String(decoding: status, as: UTF8.self))
     }
 
     /// Marks the outbound message as complete.
     private func endMessage() {
-        self.output = .complete
+        self.outboundState = .complete
         // Record the status now, because it is read before the trailers are sent.
-        if self.isGRPC { self.trailers?.withUnsafeBytes { self.recordGRPCStatus(self.table(of: $0)) } }
+        if self.isGRPC { self.trailers?.withUnsafeBytes { self.recordGRPCStatus(self.headerList(of: $0)) } }
         self.messageWasWritten()
     }
 
     /// Converts trailers to the library's format.
     ///
     /// The bytes must outlive the returned list's use.
-    func table(of trailers: UnsafeRawBufferPointer) -> OutboundHeaderList {
-        let table = self.owner.bufferPool.table
-        table.clear()
+    func headerList(of trailers: UnsafeRawBufferPointer) -> OutboundHeaderList {
+        let headerList = self.owner.bufferPool.headerList
+        headerList.clear()
         var lines = CRLFLineReader(trailers)
-        while let line = lines.next() { _ = table.add(line: line) }
-        return table
+        while let line = lines.next() { _ = headerList.add(line: line) }
+        return headerList
     }
 
     /// Ends a gRPC call that failed mid-response, with serialized `trailers` that give the reason.
     package func abortGRPCCall(_ trailers: String) {
-        guard !self.isFinished, self.output == .started else { return }
-        self.message.end()
+        guard !self.isFinished, self.outboundState == .started else { return }
+        self.outboundParser.end()
         self.trailers = Array(trailers.utf8)
         self.resetCode = .noError
         self.endMessage()
@@ -107,10 +107,10 @@ extension MessageStream {
     ///
     /// The peer may keep sending.
     package func endTunnelOutput() {
-        guard !self.isFinished, self.output != .complete else { return }
-        self.output = .complete
+        guard !self.isFinished, self.outboundState != .complete else { return }
+        self.outboundState = .complete
         // Tunnels cannot carry trailers, so with a closed window only a reset can end one.
-        if self.delegate?.pendingOutboundBytes == 0, !self.hasWindow { self.reset(.cancel) }
+        if self.delegate?.pendingOutboundBytes == 0, !self.hasSendWindow { self.reset(.cancel) }
         self.flush()
     }
 
@@ -120,9 +120,9 @@ extension MessageStream {
     package func endTunnel(isBroken: Bool) {
         self.isTunnelEnded = true
         if self.isSent {
-            self.owner.wasSent(self)
+            self.owner.markSent(self)
         } else {
-            self.isBroken = isBroken
+            self.isTunnelAborted = isBroken
             self.endTunnelOutput()
         }
     }
@@ -130,7 +130,7 @@ extension MessageStream {
     /// Tells the library that body data or the end of the body is available.
     package func flush() {
         guard self.isBodyDeferred, !self.isFinished else { return }
-        guard self.output == .complete || self.delegate?.pendingOutboundBytes ?? 0 > 0 else { return }
+        guard self.outboundState == .complete || self.delegate?.pendingOutboundBytes ?? 0 > 0 else { return }
         self.isBodyDeferred = false
         self.resumeBody()
     }
@@ -139,11 +139,11 @@ extension MessageStream {
     package func abandon() {
         if !self.owner.isServer {
             self.reset(.cancel)
-        } else if self.input == .malformed {
+        } else if self.inboundState == .malformed {
             self.reset(.protocolError)
         } else {
             // If the client merely stopped reading a complete response, cancel instead of reporting an error.
-            self.reset(self.output == .complete ? .cancel : .internalError)
+            self.reset(self.outboundState == .complete ? .cancel : .internalError)
         }
     }
 

@@ -37,10 +37,10 @@ package class MessageStream {
     /// The stream's index in the session's list.
     var sessionIndex = 0
     /// The events not yet delivered to the delegate.
-    var events: StreamEvents = []
+    var pendingEvents: StreamEvents = []
 
     // The inbound message.
-    var input = InboundState.section
+    var inboundState = InboundState.section
     private var body = InboundBodyFraming.none
     /// The reason the inbound message was rejected, if it was.
     package private(set) var violation: (rule: HeaderSectionError, field: String?)?
@@ -68,14 +68,14 @@ package class MessageStream {
     package var sensitiveHeaderNames: [[UInt8]] = []
 
     // The outbound message.
-    var output = OutboundState.pending
-    var message = OutboundMessageParser()
+    var outboundState = OutboundState.pending
+    var outboundParser = OutboundMessageParser()
     /// The serialized trailers to send after the body.
     var trailers: [UInt8]?
     /// Whether the whole message, including its end, has been passed to the library.
     package internal(set) var isSent = false
     /// Whether the exchange is done with the tunnel, and whether it was aborted.
-    var (isTunnelEnded, isBroken) = (false, false)
+    var (isTunnelEnded, isTunnelAborted) = (false, false)
     /// The code for the reset that follows the final flush; nil derives it from the stream's state.
     var resetCode: HTTP2ErrorCode?
     /// Whether the library is waiting to be resumed with more body data.
@@ -97,12 +97,12 @@ package class MessageStream {
     func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult { .malformed }
 
     /// Sends the headers of an interim response.
-    func submitInterim(_ table: OutboundHeaderList) { preconditionFailure("abstract") }
+    func submitInterim(_ headerList: OutboundHeaderList) { preconditionFailure("abstract") }
 
     /// Sends the headers of the final response.
     ///
     /// The library pulls the body later.
-    func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) { preconditionFailure("abstract") }
+    func submitResponse(_ headerList: OutboundHeaderList, hasBody: Bool) { preconditionFailure("abstract") }
 
     /// Called when the outbound message has been fully written.
     func messageWasWritten() {}
@@ -124,12 +124,12 @@ package class MessageStream {
     func resetNow(_ code: HTTP2ErrorCode) { preconditionFailure("abstract") }
 
     /// Whether flow control allows sending at least one body byte.
-    var hasWindow: Bool { true }
+    var hasSendWindow: Bool { true }
 
     // MARK: The inbound message
 
     /// Whether the final header section has yet to arrive.
-    var awaitsHead: Bool { self.input == .section }
+    var awaitsHead: Bool { self.inboundState == .section }
 
     /// Records a header received as never-indexed.
     func recordSensitiveHeader(_ name: UnsafeRawBufferPointer) {
@@ -144,7 +144,7 @@ package class MessageStream {
         // An extended CONNECT client would mistake the 200 of a gRPC error for an open tunnel.
         self.isGRPC = metadata.isGRPC && !metadata.isExtendedConnect
         self.isExtendedConnect = metadata.isExtendedConnect
-        self.webSocketKey = metadata.key
+        self.webSocketKey = metadata.webSocketKey
         self.begin(head, metadata.body, endsStream: endsStream)
     }
 
@@ -163,7 +163,7 @@ package class MessageStream {
         self.body = body
         // In a client session, the tunnel starts when the response accepts it.
         if !self.owner.isServer { self.isTunnel = body == .tunnel }
-        self.input = endsStream ? .complete : .body
+        self.inboundState = endsStream ? .complete : .body
         self.enqueueEvents(endsStream ? [.readable, .complete] : .readable)
     }
 
@@ -187,8 +187,10 @@ package class MessageStream {
 
     /// Handles a chunk of body data.
     func dataArrived(_ data: UnsafeRawBufferPointer) {
-        guard self.input == .body, let delegate = self.delegate else {
-            if self.input == .section { self.reject(HeaderSection.Violation(rule: .missingPseudoHeader, header: nil)) }
+        guard self.inboundState == .body, let delegate = self.delegate else {
+            if self.inboundState == .section {
+                self.reject(HeaderSection.Violation(rule: .missingPseudoHeader, header: nil))
+            }
             self.consume(data.count)
             return
         }
@@ -206,34 +208,36 @@ package class MessageStream {
     ///
     /// Throws if it is incomplete.
     func messageEnded(trailers: UnsafeRawBufferPointer?) throws(HeaderSectionError) {
-        guard self.input == .body, let delegate = self.delegate else {
-            if self.input == .section { throw .missingPseudoHeader }
+        guard self.inboundState == .body, let delegate = self.delegate else {
+            if self.inboundState == .section { throw .missingPseudoHeader }
             return
         }
         try self.body.end(trailers: trailers, to: delegate)
-        self.input = .complete
+        self.inboundState = .complete
         self.enqueueEvents([.readable, .complete])
     }
 
     /// Marks the inbound message as malformed and ignores the rest of it.
     func reject(_ violation: HeaderSection.Violation) {
-        guard self.input != .malformed else { return }
-        self.input = .malformed
+        guard self.inboundState != .malformed else { return }
+        self.inboundState = .malformed
         self.violation = (violation.rule, violation.header)
         self.enqueueEvents(.malformed)
     }
 
     /// Whether all of Content-Length has arrived, even if the stream has not ended.
-    package var hasReceivedFullBody: Bool { self.input == .complete || (self.input == .body && self.body.isComplete) }
+    package var hasReceivedFullBody: Bool {
+        self.inboundState == .complete || (self.inboundState == .body && self.body.isComplete)
+    }
 
     /// Whether the inbound message has ended.
-    package var isMessageComplete: Bool { self.input == .complete }
+    package var isMessageComplete: Bool { self.inboundState == .complete }
 
     /// Reopens the window after the delegate has consumed everything it buffered.
     package func inboundBytesConsumed() {
         let count = self.unconsumedBytes
         self.unconsumedBytes = 0
-        guard count > 0, self.input == .body, !self.isFinished else { return }
+        guard count > 0, self.inboundState == .body, !self.isFinished else { return }
         if self.owner.isServer, self.window.recordConsumed(count) { self.widenWindow() }
         self.consume(count)
     }
@@ -251,14 +255,14 @@ struct StreamReceiveWindow {
     static let fullSize = 262_144
 
     /// The bytes forwarded, counted until they reach `initialSize`.
-    private var used = 0
+    private var forwardedBytes = 0
 
     /// Counts forwarded bytes.
     ///
     /// Returns true once, when the window should be enlarged.
     mutating func recordConsumed(_ count: Int) -> Bool {
-        guard self.used < Self.initialSize else { return false }
-        self.used += count
-        return self.used >= Self.initialSize
+        guard self.forwardedBytes < Self.initialSize else { return false }
+        self.forwardedBytes += count
+        return self.forwardedBytes >= Self.initialSize
     }
 }

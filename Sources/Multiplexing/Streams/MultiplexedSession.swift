@@ -51,8 +51,8 @@ package class MultiplexedSession {
         while index < self.streamsWithEvents.count {
             let stream = self.streamsWithEvents[index]
             index += 1
-            let events = stream.events
-            stream.events = []
+            let events = stream.pendingEvents
+            stream.pendingEvents = []
             let delegate = stream.delegate
             if events.contains(.closed) { stream.delegate = nil }
             delegate?.streamChanged(events)
@@ -63,8 +63,8 @@ package class MultiplexedSession {
 
     /// Queues events for a stream's delegate.
     final func enqueueEvents(_ stream: MessageStream, _ events: StreamEvents) {
-        if stream.events.isEmpty { self.streamsWithEvents.append(stream) }
-        stream.events.formUnion(events)
+        if stream.pendingEvents.isEmpty { self.streamsWithEvents.append(stream) }
+        stream.pendingEvents.formUnion(events)
     }
 
     // MARK: Streams
@@ -100,7 +100,7 @@ package class MultiplexedSession {
     /// Counts malformed requests, and those cancelled before their response started, against the reset limit.
     private final func recordEnd(of stream: MessageStream) {
         guard self.isServer, !self.ignoresInput else { return }
-        guard stream.input == .malformed || (!stream.isFinished && stream.output == .pending) else {
+        guard stream.inboundState == .malformed || (!stream.isFinished && stream.outboundState == .pending) else {
             self.resetLimiter.recordCompletion()
             return
         }
@@ -119,10 +119,12 @@ package class MultiplexedSession {
     ///
     /// If the client's request is unfinished or malformed, the stream is reset after flushing. Tunnels stay open until
     /// ended.
-    final func wasSent(_ stream: MessageStream) {
+    final func markSent(_ stream: MessageStream) {
         stream.isSent = true
-        guard self.isServer, stream.input != .complete else { return }
-        if !stream.isTunnel || stream.isTunnelEnded || stream.input == .malformed { self.resetWhenFlushed(stream) }
+        guard self.isServer, stream.inboundState != .complete else { return }
+        if !stream.isTunnel || stream.isTunnelEnded || stream.inboundState == .malformed {
+            self.resetWhenFlushed(stream)
+        }
     }
 
     /// Resets a stream after sending as much output as flow control allows.

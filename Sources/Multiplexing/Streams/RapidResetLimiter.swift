@@ -14,37 +14,37 @@ struct RapidResetLimiter {
     }
 
     /// The sustained number of resets allowed per second.
-    static let perSecond = 200
+    static let resetsPerSecond = 200
 
     private let burst: Int
-    private var remaining: Int
-    private var second: UInt64 = 0
+    private var remainingResets: Int
+    private var currentSecond: UInt64 = 0
 
     /// Allows a burst of twice the stream limit, so that closing a browser tab never costs the connection.
     init(streams: Int) {
         self.burst = 2 * max(128, streams)
-        self.remaining = self.burst
+        self.remainingResets = self.burst
     }
 
     /// Whether new requests are currently rejected.
     mutating func isThrottled(now: UInt64) -> Bool {
         self.refill(now: now)
-        return self.remaining < 0
+        return self.remainingResets < 0
     }
 
     /// Counts a cancelled request, or one sent while throttled.
     mutating func recordReset(now: UInt64) -> Verdict {
         self.refill(now: now)
-        self.remaining -= 1
-        return self.remaining >= 0 ? .allowed : self.remaining >= -2 * self.burst ? .throttled : .abuse
+        self.remainingResets -= 1
+        return self.remainingResets >= 0 ? .allowed : self.remainingResets >= -2 * self.burst ? .throttled : .abuse
     }
 
-    mutating func recordCompletion() { if self.remaining < self.burst { self.remaining += 1 } }
+    mutating func recordCompletion() { if self.remainingResets < self.burst { self.remainingResets += 1 } }
 
     private mutating func refill(now: UInt64) {
-        let second = now / 1_000_000_000
-        guard second != self.second else { return }
-        self.second = second
-        self.remaining = min(self.burst, self.remaining + Self.perSecond)
+        let currentSecond = now / 1_000_000_000
+        guard currentSecond != self.currentSecond else { return }
+        self.currentSecond = currentSecond
+        self.remainingResets = min(self.burst, self.remainingResets + Self.resetsPerSecond)
     }
 }

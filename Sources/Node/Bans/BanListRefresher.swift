@@ -20,7 +20,7 @@ final class BanListRefresher: Sendable {
         /// If a reload re-adds a list, the object is new and empty.
         var list: IPBlocklist
         var stamp: FileStamp?
-        var due = ContinuousClock.now
+        var nextRefresh = ContinuousClock.now
         var isLoading = false
         var error: String?
     }
@@ -39,16 +39,16 @@ final class BanListRefresher: Sendable {
         var seen: Set<String> = []
         return sources.filter { seen.insert($0.location).inserted }.map { source in
             let error = self.loadStates.withLockedValue { $0[source.location]?.error }
-            return BansDocument.List(name: source.name, entries: self.table.list(source).count, error: error)
+            return BansDocument.List(name: source.name, entries: self.table.blocklist(source).count, error: error)
         }
     }
 
     /// Reloads a list if a refresh is due.
     func refresh(_ source: BanList) async {
-        let list = self.table.list(source)
+        let list = self.table.blocklist(source)
         let begun = self.loadStates.withLockedValue { loadStates -> LoadState? in
             var loadState = loadStates[source.location].flatMap { $0.list === list ? $0 : nil } ?? LoadState(list: list)
-            guard !loadState.isLoading, loadState.due <= .now else { return nil }
+            guard !loadState.isLoading, loadState.nextRefresh <= .now else { return nil }
             loadState.isLoading = true
             loadStates[source.location] = loadState
             return loadState
@@ -60,7 +60,7 @@ final class BanListRefresher: Sendable {
             next = (try? await NIOThreadPool.singleton.runIfActive { Self.read(path, after: begun) }) ?? begun
         case .url(let remote):
             next.error = await self.fetch(remote, into: list)
-            next.due = .now + (next.error == nil ? remote.interval : min(remote.interval, Self.retryDelay))
+            next.nextRefresh = .now + (next.error == nil ? remote.interval : min(remote.interval, Self.retryDelay))
         }
         next.isLoading = false
         self.loadStates.withLockedValue { [next] in $0[source.location] = next }

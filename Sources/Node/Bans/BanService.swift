@@ -20,7 +20,7 @@ final class BanService: Service {
 
     let banTable: BanTable
     private let replicators: (clients: TableReplicator, networks: TableReplicator)
-    private let lists: BanListRefresher
+    private let listRefresher: BanListRefresher
     private let configuration: @Sendable () -> Configuration
     private let rpc: MemberRPC
     private let logger: Logger
@@ -38,23 +38,23 @@ final class BanService: Service {
             banTable, configuration, part.rpc, part.logger
         )
         self.replicators = (
-            TableReplicator(banTable.clients, name: "bans", part),
-            TableReplicator(banTable.networks, name: "banned-networks", part)
+            TableReplicator(banTable.clientBans, name: "bans", part),
+            TableReplicator(banTable.networkBans, name: "banned-networks", part)
         )
-        self.lists = BanListRefresher(banTable, client: client, logger: part.logger)
+        self.listRefresher = BanListRefresher(banTable, client: client, logger: part.logger)
         part.rpc.handle(Self.topic) { (message: Message) in
             banTable.receive(message.offenses, now: WallClock.milliseconds)
             return NoContent()
         }
     }
 
-    private var sources: [BanList] { self.configuration().listeners.flatMap(\.bans).flatMap(\.lists) }
+    private var configuredLists: [BanList] { self.configuration().listeners.flatMap(\.bans).flatMap(\.lists) }
 
     /// Loads persisted bans and file-based lists before the node accepts requests.
     func restore() async {
         await self.replicators.clients.restore()
         await self.replicators.networks.restore()
-        for case .file(let path) in self.sources { await self.lists.refresh(.file(path)) }
+        for case .file(let path) in self.configuredLists { await self.listRefresher.refresh(.file(path)) }
     }
 
     func run() async throws {
@@ -65,11 +65,11 @@ final class BanService: Service {
                 var rounds = 0
                 repeat {
                     // A slow server must not delay the other lists.
-                    for source in self.sources { group.addTask { await self.lists.refresh(source) } }
+                    for source in self.configuredLists { group.addTask { await self.listRefresher.refresh(source) } }
                     self.logNewBans()
                     rounds += 1
                     if rounds.isMultiple(of: 30) {
-                        self.banTable.sweep(keeping: self.sources, now: WallClock.milliseconds)
+                        self.banTable.sweep(keeping: self.configuredLists, now: WallClock.milliseconds)
                     }
                 } while (try? await Task.sleep(for: .seconds(2))) != nil
             }
@@ -94,7 +94,7 @@ final class BanService: Service {
     }
 
     /// The number of active bans and rate limits.
-    var count: Int {
+    var activeBanCount: Int {
         var count = 0
         self.withRecords { count += $0.count }
         return count
@@ -102,7 +102,7 @@ final class BanService: Service {
 
     private func withRecords(_ body: ([SharedTableRecord]) -> Void) {
         let now = WallClock.milliseconds
-        for table in [self.banTable.clients, self.banTable.networks] {
+        for table in [self.banTable.clientBans, self.banTable.networkBans] {
             table.forEachBatch { body($0.filter { $0.entry.end > now }) }
         }
     }
@@ -121,7 +121,9 @@ extension BanService: BanAdmin {
                     )
                 )
             }
-            (report.bans, report.lists) = (records.map { BanReport($0) }, self.lists.report(self.sources))
+            (report.bans, report.lists) = (
+                records.map { BanReport($0) }, self.listRefresher.report(self.configuredLists)
+            )
             return report
         }
         guard let subject = BanSubject(client) else { return nil }
@@ -130,7 +132,9 @@ extension BanService: BanAdmin {
         if case .network(let network) = subject {
             let address = IPAddress(client) ?? network.address
             record = record ?? self.banTable.record(for: address, now: now)
-            report.lists = self.lists.report(self.sources.filter { self.banTable.list($0).contains(address) })
+            report.lists = self.listRefresher.report(
+                self.configuredLists.filter { self.banTable.blocklist($0).contains(address) }
+            )
         }
         report.bans = record.map { [BanReport($0)] } ?? []
         report.count = report.bans.count
@@ -152,7 +156,7 @@ extension BanService: BanAdmin {
         let reason = request.reason.isEmpty ? "by an operator" : TextSanitizer.sanitize(request.reason, maxBytes: 200)
         let record = self.banTable.set(subject, until: end, limit: request.limit ?? 0, reason: reason, now: now)
         let replicator =
-            self.banTable.table(of: subject) === self.banTable.clients
+            self.banTable.table(of: subject) === self.banTable.clientBans
             ? self.replicators.clients : self.replicators.networks
         self.logger.info(
             request.duration == nil ? "ban removed" : "client banned",
@@ -196,7 +200,7 @@ extension BanReport {
         self.init()
         let info = BanInfo(record.entry)
         (self.client, self.reason, self.origin) = (BanSubject(record.key).text, info.reason, info.origin)
-        self.limit = record.entry.number == 0 ? nil : Int(record.entry.number)
+        self.limit = record.entry.inlineValue == 0 ? nil : Int(record.entry.inlineValue)
         (self.since, self.until) = (Double(record.entry.time) / 1_000, Double(record.entry.end) / 1_000)
     }
 }

@@ -5,22 +5,22 @@ import Statistics
 /// Caches the other members' statistics, so they are queried about once a second however many clients watch.
 final class MemberStatisticsCache: Sendable {
     /// The members' reports, and which members did not send any.
-    struct Round: Sendable {
+    struct QueryResult: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
         var unresponsive: [String] = []
         /// Members whose release is too old to report statistics.
         var outdated: [String] = []
     }
 
-    private static let ageMax = Duration.milliseconds(800)
+    private static let maxAge = Duration.milliseconds(800)
 
-    private let last = NIOLockedValueBox<(time: Duration, round: Task<Round, Never>)?>(nil)
+    private let lastQuery = NIOLockedValueBox<(time: Duration, round: Task<QueryResult, Never>)?>(nil)
 
     /// Queries all other members, unless a recent result is cached.
-    func all(by cluster: ClusterService) async -> Round {
+    func fetchAll(by cluster: ClusterService) async -> QueryResult {
         let now = StatisticsSampler.now
-        let round = self.last.withLockedValue { last in
-            if let last, now - last.time < Self.ageMax { return last.round }
+        let round = self.lastQuery.withLockedValue { last in
+            if let last, now - last.time < Self.maxAge { return last.round }
             let round = Task { await Self.fetch(nil, by: cluster) }
             last = (now, round)
             return round
@@ -29,9 +29,9 @@ final class MemberStatisticsCache: Sendable {
     }
 
     /// Queries the named members, or all if `names` is nil.
-    static func fetch(_ names: Set<String>?, by cluster: ClusterService) async -> Round {
+    static func fetch(_ names: Set<String>?, by cluster: ClusterService) async -> QueryResult {
         let query = Packer.bytes(StatisticsQuery(.report))
-        var round = Round()
+        var round = QueryResult()
         for reply in await cluster.queryPeers(query, of: names) {
             switch reply.outcome {
             case .responded(let bytes):

@@ -12,27 +12,27 @@ final class RequestInspectionService: Service {
     private static let interval = Duration.seconds(2)
     /// A watch ends if it is not polled for this long.
     private static let watchTimeout = Duration.seconds(5)
-    private static let watchesMax = 32
+    private static let maxWatches = 32
     /// The maximum number of entries per list and minute sent to another member.
-    private static let sharedEntriesMax = 100
+    private static let maxEntriesSentToPeers = 100
 
     private let proxy: ProxyServer
     private let rpc: MemberRPC
-    private let minutes = NIOLockedValueBox(TopTrafficHistory())
+    private let topHistory = NIOLockedValueBox(TopTrafficHistory())
     private let watches = NIOLockedValueBox<[RequestFilter: (watch: RequestWatch, asked: ContinuousClock.Instant)]>([:])
 
     init(of proxy: ProxyServer, rpc: MemberRPC) {
         (self.proxy, self.rpc) = (proxy, rpc)
         rpc.handle(Self.topics.requests) { (filter: RequestFilter) in self.localSample(filter) }
         rpc.handle(Self.topics.top) { (_: NoContent) in
-            self.minutes.withLockedValue { $0 }.trimmed(Self.sharedEntriesMax)
+            self.topHistory.withLockedValue { $0 }.trimmed(Self.maxEntriesSentToPeers)
         }
     }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while (try? await Task.sleep(for: Self.interval)) != nil {
-                await self.readCounts()
+                await self.collectTopTraffic()
                 self.watches.withLockedValue { watches in
                     let left = watches.filter { .now - $0.value.asked < Self.watchTimeout }
                     if left.count < watches.count { self.proxy.setRequestWatches(left.values.map(\.watch)) }
@@ -42,22 +42,22 @@ final class RequestInspectionService: Service {
         }
     }
 
-    private func readCounts() async {
+    private func collectTopTraffic() async {
         let traffic = await self.proxy.takeTopTraffic()
-        self.minutes.withLockedValue { $0.add(traffic, minute: WallClock.milliseconds / 60_000) }
+        self.topHistory.withLockedValue { $0.add(traffic, minute: WallClock.milliseconds / 60_000) }
     }
 
     /// Returns this node's requests for a watch, starting the watch on the first poll.
     private func localSample(_ filter: RequestFilter) -> RequestSample {
         let watch = self.watches.withLockedValue { watches -> RequestWatch? in
             let known = watches[filter]?.watch
-            guard known != nil || watches.count < Self.watchesMax else { return nil }
+            guard known != nil || watches.count < Self.maxWatches else { return nil }
             let watch = known ?? RequestWatch(filter)
             watches[filter] = (watch, .now)
             if known == nil { self.proxy.setRequestWatches(watches.values.map(\.watch)) }
             return watch
         }
-        var sample = watch?.take() ?? RequestSample()
+        var sample = watch?.takeSample() ?? RequestSample()
         sample.isRejected = watch == nil
         return sample
     }
@@ -73,14 +73,14 @@ extension RequestInspectionService: RequestInspector {
         samples[self.rpc.localName] = local
         var random = SystemRandomNumberGenerator()
         var all = RequestSample(of: samples, using: &random)
-        all.missing = self.rpc.missing(among: samples.keys)
+        all.missing = self.rpc.unresponsiveMembers(among: samples.keys)
         return all
     }
 
     func top(most: Int) async -> TopReport {
-        await self.readCounts()
+        await self.collectTopTraffic()
         let others = await self.rpc.call(Self.topics.top, NoContent(), for: TopTrafficHistory.self)
-        let all = others.values.reduce(into: self.minutes.withLockedValue { $0 }) { $0.add($1) }
-        return TopReport(all, missing: self.rpc.missing(among: others.keys), most: most)
+        let all = others.values.reduce(into: self.topHistory.withLockedValue { $0 }) { $0.add($1) }
+        return TopReport(all, missingMembers: self.rpc.unresponsiveMembers(among: others.keys), most: most)
     }
 }

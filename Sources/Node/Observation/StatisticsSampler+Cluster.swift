@@ -18,7 +18,7 @@ extension StatisticsSampler {
     /// Builds the cluster overview, or returns nil if the requested member is unknown.
     func overview(_ query: OverviewQuery, at node: LocalNode) async -> ClusterOverview? {
         async let ownReport = self.report()
-        async let round = self.replies(query.member, at: node)
+        async let round = self.memberReports(query.member, at: node)
         let cluster = await node.cluster?.report()
         var local = await ownReport
         // Use the node's name in the cluster, which differs after a name conflict.
@@ -32,7 +32,7 @@ extension StatisticsSampler {
             cluster?.members.map { MemberReport($0) } ?? [node.standaloneMember(Int(local.traffic.inFlight))]
         if let member = query.member, !overview.members.contains(where: { $0.name == member }) { return nil }
         let others = await round
-        (overview.unresponsive, overview.outdated) = (others.unresponsive, others.outdated)
+        (overview.unresponsiveMembers, overview.outdatedMembers) = (others.unresponsive, others.outdated)
         overview.members.setTraffic([(name, local.traffic)] + others.reports.map { ($0, $1.traffic) })
         local.begin(as: name)
         if let member = query.member, member != name {
@@ -50,9 +50,9 @@ extension StatisticsSampler {
         return overview
     }
 
-    private func replies(_ member: String?, at node: LocalNode) async -> MemberStatisticsCache.Round {
-        guard let cluster = node.cluster, member != node.name else { return MemberStatisticsCache.Round() }
-        guard let member else { return await self.replies.all(by: cluster) }
+    private func memberReports(_ member: String?, at node: LocalNode) async -> MemberStatisticsCache.QueryResult {
+        guard let cluster = node.cluster, member != node.name else { return MemberStatisticsCache.QueryResult() }
+        guard let member else { return await self.memberCache.fetchAll(by: cluster) }
         return await MemberStatisticsCache.fetch([member], by: cluster)
     }
 
@@ -74,7 +74,7 @@ extension StatisticsSampler {
             .timeSeries,
             backend: query.backend,
             after: step,
-            clock: WallClock.milliseconds
+            requesterTime: WallClock.milliseconds
         )
         let bytes = Packer.bytes(memberQuery)
         for reply in await cluster.queryPeers(bytes, of: query.member.map { [$0] }) {

@@ -15,14 +15,14 @@ final class StatisticsSampler: Service {
     /// The maximum age of statistics sent to a watching client, scaled by the cost of sampling.
     ///
     /// Sampling thousands of backends every second would use much of a CPU.
-    static func ageMax(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
+    static func maxAge(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
     /// How long a client counts as watching after a query.
-    private static let watchTime = Duration.seconds(30)
+    private static let watchTimeout = Duration.seconds(30)
     /// The length of a history step in milliseconds.
-    private static let step = UInt64(TrafficHistory.stepSeconds) * 1_000
+    private static let stepMilliseconds = UInt64(TrafficHistory.stepSeconds) * 1_000
 
     private struct State {
-        var readings = TrafficRateMeter()
+        var rateMeter = TrafficRateMeter()
         var history = TrafficHistory()
         /// The full report with current rates, or nil while no client is watching.
         var report: NodeReport?
@@ -30,13 +30,13 @@ final class StatisticsSampler: Service {
         ///
         /// Each element is a packed `NodeReport` with counters: first batches of pools, then everything else. Pools
         /// that never had a request omit their backends.
-        var packed: [[UInt8]] = []
+        var packedReport: [[UInt8]] = []
         /// The time until which a client counts as watching.
         var watchedUntil = Duration.zero
         /// The sample in progress, which concurrent callers share.
         var sampleTask: Task<Void, Never>?
         /// The duration of the last sample.
-        var cost = Duration.zero
+        var sampleDuration = Duration.zero
     }
 
     private let proxy: ProxyServer
@@ -44,7 +44,7 @@ final class StatisticsSampler: Service {
     /// The errors of configuration sources other than the main file.
     let sourceErrors = NIOLockedValueBox<[OriginDiagnostic]>([])
     /// The latest reports from other members.
-    let replies = MemberStatisticsCache()
+    let memberCache = MemberStatisticsCache()
 
     /// The monotonic time.
     static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
@@ -58,13 +58,13 @@ final class StatisticsSampler: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while !Task.isCancelled {
-                let rest = Self.step - WallClock.milliseconds % Self.step
+                let rest = Self.stepMilliseconds - WallClock.milliseconds % Self.stepMilliseconds
                 guard (try? await Task.sleep(for: .milliseconds(Int64(rest)))) != nil else { return }
                 await self.sample()
                 let number = TrafficHistory.lastStep(at: WallClock.milliseconds)
                 self.state.withLockedValue { state in
-                    guard let last = state.readings.last else { return }
-                    state.history.add(state.readings.currentRates, of: last.subjects, step: number)
+                    guard let last = state.rateMeter.last else { return }
+                    state.history.add(state.rateMeter.currentRates, of: last.subjects, step: number)
                 }
             }
         }
@@ -109,15 +109,15 @@ final class StatisticsSampler: Service {
     /// Records that a client is watching, and returns whether a new sample is needed.
     private func markWatched() -> Bool {
         self.state.withLockedValue { state in
-            state.watchedUntil = Self.now + Self.watchTime
-            guard state.report != nil, let last = state.readings.last else { return true }
-            return Self.now - last.time > Self.ageMax(cost: state.cost)
+            state.watchedUntil = Self.now + Self.watchTimeout
+            guard state.report != nil, let last = state.rateMeter.last else { return true }
+            return Self.now - last.time > Self.maxAge(cost: state.sampleDuration)
         }
     }
 
     private var currentReport: NodeReport {
-        let (whole, packed, readings) = self.state.withLockedValue { ($0.report, $0.packed, $0.readings) }
-        var report = whole ?? Self.unpack(packed, withRatesOf: readings)
+        let (whole, packed, rateMeter) = self.state.withLockedValue { ($0.report, $0.packedReport, $0.rateMeter) }
+        var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.originErrors = self.sourceErrors.withLockedValue { $0 }
         report.messages = NodeLog.shared.recent.all.map { message in
             LoggedMessage(time: message.time, level: message.level.rawValue, text: message.text)
@@ -130,11 +130,11 @@ final class StatisticsSampler: Service {
         Packer.bytes(report).withUnsafeBufferPointer { Array($0) }
     }
 
-    private static func unpack(_ packed: [[UInt8]], withRatesOf readings: TrafficRateMeter) -> NodeReport {
+    private static func unpack(_ packed: [[UInt8]], withRatesOf rateMeter: TrafficRateMeter) -> NodeReport {
         let chunks = packed.compactMap { Packer.value(NodeReport.self, in: $0) }
         var report = chunks.last ?? NodeReport()
         report.pools = chunks.flatMap(\.pools)
-        readings.applyRates(into: &report)
+        rateMeter.applyRates(into: &report)
         return report
     }
 
@@ -154,7 +154,7 @@ final class StatisticsSampler: Service {
         let start = Self.now
         let isWatched = self.state.withLockedValue { start < $0.watchedUntil }
         var (counted, pools, packed) = (CounterSampleBuilder(), [PoolReport](), [[UInt8]]())
-        var report = await self.proxy.report(isWhole: isWatched) { some in
+        var report = await self.proxy.report(includesAllBackends: isWatched) { some in
             counted.add(some)
             if isWatched { pools += some } else { packed.append(Self.pack(NodeReport(pools: some))) }
         }
@@ -162,11 +162,11 @@ final class StatisticsSampler: Service {
         counted.add(report)
         if isWatched { swap(&report.pools, &pools) } else { packed.append(Self.pack(report)) }
         self.state.withLockedValue { state in
-            state.readings.add(counted, at: time)
-            if isWatched { state.readings.applyRates(into: &report) }
-            (state.report, state.packed) = (isWatched ? report : nil, packed)
+            state.rateMeter.add(counted, at: time)
+            if isWatched { state.rateMeter.applyRates(into: &report) }
+            (state.report, state.packedReport) = (isWatched ? report : nil, packed)
             state.sampleTask = nil
-            state.cost = Self.now - start
+            state.sampleDuration = Self.now - start
         }
     }
 }

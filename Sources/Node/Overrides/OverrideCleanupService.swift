@@ -22,7 +22,7 @@ final class OverrideCleanupService: Service {
     }
 
     /// Sets the cluster service that stores the overrides.
-    func use(_ cluster: ClusterService) { self.cluster.withLock { $0 = cluster } }
+    func setCluster(_ cluster: ClusterService) { self.cluster.withLock { $0 = cluster } }
 
     /// Records a load report from another member.
     func observe(_ report: LoadReport, at now: Duration) { self.state.withLock { $0.observe(report.counts, at: now) } }
@@ -54,7 +54,7 @@ final class OverrideCleanupService: Service {
         }
         var gone: [BackendOverride.Subject: BackendKey] = [:]
         for (pool, overrides) in Dictionary(grouping: ending, by: \.subject.pool) {
-            let left = self.discovery.unlisted(Set(overrides.map(\.subject.backend)), of: pool)
+            let left = self.discovery.unlistedBackends(Set(overrides.map(\.subject.backend)), of: pool)
             for subject in overrides.map(\.subject) where left.contains(subject.backend) {
                 gone[subject] = ClusterKeys.backend(subject.backend, of: pool)
             }

@@ -16,16 +16,16 @@ struct StaleOverrideTracker {
     }
 
     private var absences: [BackendOverride.Subject: Absence] = [:]
-    private var keys: [BackendKey: Set<BackendOverride.Subject>] = [:]
+    private var subjectsByBackend: [BackendKey: Set<BackendOverride.Subject>] = [:]
 
     /// Whether any missing backend is being tracked.
-    var isWatching: Bool { !keys.isEmpty }
+    var isWatching: Bool { !subjectsByBackend.isEmpty }
 
     /// Records the backends in another member's load report.
     mutating func observe(_ counts: [LoadReport.BackendCount], at now: Duration) {
         guard isWatching else { return }
         for count in counts {
-            for subject in keys[count.key] ?? [] { absences[subject]?.lastReported = now }
+            for subject in subjectsByBackend[count.key] ?? [] { absences[subject]?.lastReported = now }
         }
     }
 
@@ -34,7 +34,7 @@ struct StaleOverrideTracker {
     /// - Returns: The subjects of the overrides that are now stale.
     mutating func update(_ gone: [BackendOverride.Subject: BackendKey], at now: Duration) -> [BackendOverride.Subject] {
         absences = gone.reduce(into: [:]) { $0[$1.key] = absences[$1.key] ?? Absence(since: now) }
-        keys = gone.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
+        subjectsByBackend = gone.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
         return absences.filter { _, absence in
             // A member keeps reporting a removed backend for a while.
             let isReported =

@@ -9,14 +9,14 @@ import Statistics
 final class MemberRPC: Sendable {
     /// A request type, sent as the first line of each request.
     struct Topic: Hashable, Sendable {
-        fileprivate let line: [UInt8]
+        fileprivate let requestPrefix: [UInt8]
         fileprivate let usesLongTimeout: Bool
 
         /// Creates a topic.
         ///
         /// `usesLongTimeout` allows four seconds for large responses.
         init(_ name: String, usesLongTimeout: Bool = false) {
-            (self.line, self.usesLongTimeout) = (Array("\(name) 1\n".utf8), usesLongTimeout)
+            (self.requestPrefix, self.usesLongTimeout) = (Array("\(name) 1\n".utf8), usesLongTimeout)
         }
     }
 
@@ -32,12 +32,12 @@ final class MemberRPC: Sendable {
 
     init(node name: String, hasKey: Bool) { (self.configuredName, self.hasKey) = (name, hasKey) }
 
-    func use(_ cluster: ClusterService) { self.state.withLockedValue { $0.cluster = cluster } }
+    func setCluster(_ cluster: ClusterService) { self.state.withLockedValue { $0.cluster = cluster } }
 
     func apply(_ view: ClusterView) { self.state.withLockedValue { $0.view = view } }
 
     /// Releases the cluster and the handlers to break their reference cycles.
-    func end() { self.state.withLockedValue { $0 = State() } }
+    func shutDown() { self.state.withLockedValue { $0 = State() } }
 
     // MARK: Members
 
@@ -47,16 +47,18 @@ final class MemberRPC: Sendable {
     /// The other live members, sorted by name.
     var liveMembers: [ClusterView.Member] {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
-        return view.live.filter { $0.identity.name != view.local.name }
+        return view.liveMembers.filter { $0.identity.name != view.local.name }
     }
 
     /// The sorted names of the live members that can be called.
     var peers: [String] {
-        self.liveMembers.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.topics }.map(\.identity.name)
+        self.liveMembers.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.queryTopics }.map(
+            \.identity.name
+        )
     }
 
     /// Returns the names of the live members that did not respond.
-    func missing(among responders: some Sequence<String>) -> [String] {
+    func unresponsiveMembers(among responders: some Sequence<String>) -> [String] {
         Set(self.liveMembers.map(\.identity.name)).subtracting(responders).sorted()
     }
 
@@ -74,9 +76,9 @@ final class MemberRPC: Sendable {
 
     /// Dispatches a request to its handler, or returns nil for an unknown topic.
     func handle(_ request: [UInt8]) -> [UInt8]? {
-        let found = self.state.withLockedValue { $0.handlers.first { request.starts(with: $0.key.line) } }
+        let found = self.state.withLockedValue { $0.handlers.first { request.starts(with: $0.key.requestPrefix) } }
         guard self.hasKey, let (topic, handler) = found else { return nil }
-        return handler(Array(request.dropFirst(topic.line.count)))
+        return handler(Array(request.dropFirst(topic.requestPrefix.count)))
     }
 
     /// Sends a request to the named members, or to all if `names` is nil, and returns the responses by member.
@@ -92,9 +94,9 @@ final class MemberRPC: Sendable {
         guard !targets.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
         var responses: [String: Response] = [:]
         for reply in await cluster.queryPeers(
-            topic.line + Packer.bytes(request),
+            topic.requestPrefix + Packer.bytes(request),
             of: targets,
-            waitsLonger: topic.usesLongTimeout
+            usesLongTimeout: topic.usesLongTimeout
         ) {
             if case .responded(let bytes) = reply.outcome { responses[reply.member] = Packer.value(type, in: bytes) }
         }

@@ -20,27 +20,27 @@ final class OIDCSessionService: Service, OIDCSessionPeers {
     }
 
     let replicator: TableReplicator
-    private let signIns: OIDCSessionRegistry
+    private let registry: OIDCSessionRegistry
     private let rpc: MemberRPC
 
-    init(_ signIns: OIDCSessionRegistry, _ part: Node.ClusterContext) {
-        (self.signIns, self.rpc) = (signIns, part.rpc)
-        self.replicator = TableReplicator(signIns.table, name: "sessions", part)
+    init(_ registry: OIDCSessionRegistry, _ part: Node.ClusterContext) {
+        (self.registry, self.rpc) = (registry, part.rpc)
+        self.replicator = TableReplicator(registry.table, name: "sessions", part)
         part.rpc.handle(Self.topic) { (request: OIDCRefreshRequest) in
-            signIns.handleRefresh(request).map { RefreshResponse(isAccepted: true, records: $0) } ?? RefreshResponse()
+            registry.handleRefresh(request).map { RefreshResponse(isAccepted: true, records: $0) } ?? RefreshResponse()
         }
     }
 
     func run() async throws {
-        self.signIns.setMembers(self)
-        defer { self.signIns.setMembers(nil) }
+        self.registry.setMembers(self)
+        defer { self.registry.setMembers(nil) }
         await cancelWhenGracefulShutdown { await self.replicator.run() }
     }
 
     func send(_ records: [SharedTableRecord]) async { await self.replicator.send(records) }
 
     /// Delegates a refresh to the first responding member, in a per-session order on which all members agree.
-    func delegate(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]? {
+    func delegateRefresh(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]? {
         func rank(_ name: String) -> UInt64 { HashMixer.combine(HashMixer.hash(name), session.low) }
         let own = rank(self.rpc.localName)
         for member in self.rpc.peers.filter({ rank($0) < own }).sorted(by: { rank($0) < rank($1) }) {

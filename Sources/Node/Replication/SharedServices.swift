@@ -12,8 +12,8 @@ struct SharedServices: Sendable {
     private let rollouts: RolloutService
 
     init(_ part: Node.ClusterContext, _ parts: NodeComponents, lists: RemoteListClient) {
-        let (proxy, reload) = (parts.proxy, parts.reload)
-        let history = parts.configuration?.history ?? RolloutHistory()
+        let (proxy, reloader) = (parts.proxy, parts.reloader)
+        let history = parts.sharedConfiguration?.history ?? RolloutHistory()
         self.rollouts = RolloutService(
             RolloutAgent(part, parts),
             history: history,
@@ -21,7 +21,7 @@ struct SharedServices: Sendable {
             logger: part.logger
         )
         self.rpc = part.rpc
-        self.bans = BanService(proxy.bans, part, client: lists) { reload.effective }
+        self.bans = BanService(proxy.bans, part, client: lists) { reloader.effectiveConfiguration }
         self.requests = RequestInspectionService(of: proxy, rpc: part.rpc)
         self.sessions = OIDCSessionService(proxy.oidcSessions, part)
     }
@@ -34,7 +34,7 @@ struct SharedServices: Sendable {
 
     var services: [any Service] { [self.bans, self.requests, self.sessions, self.rollouts] }
 
-    func end() { self.rpc.end() }
+    func shutDown() { self.rpc.shutDown() }
 
     /// Adds these services' reports and commands to the admin handlers.
     func extend(_ sources: AdminHandlers) -> AdminHandlers {
@@ -56,9 +56,9 @@ struct SharedServices: Sendable {
 /// The components of a node that reports and commands operate on.
 struct NodeComponents: Sendable {
     /// Nil, like `rolloutValidator`, if the node does not use rollouts.
-    let configuration: SharedConfiguration?
-    let check: RolloutValidator?
+    let sharedConfiguration: SharedConfiguration?
+    let rolloutValidator: RolloutValidator?
     let proxy: ProxyServer
-    let reload: ConfigurationReloader
+    let reloader: ConfigurationReloader
     let readiness: Readiness
 }

@@ -12,15 +12,15 @@ final class TableReplicator: Sendable {
     private static let syncInterval = Duration.seconds(5)
     /// Large files are written less often: the delay grows by one interval per this many bytes.
     private static let bytesPerInterval = 1 << 20
-    private static let fileSizeMax = 256 << 20
+    private static let maxFileSize = 256 << 20
 
     private struct State {
         var cursors: [String: SharedTableCursor] = [:]
         /// The table's change count at the last write.
-        var written: UInt64 = 0
+        var savedChangeCount: UInt64 = 0
         /// The file size at the last write.
-        var size = 0
-        var hasFailed = false
+        var fileSize = 0
+        var lastWriteFailed = false
     }
 
     private let table: SharedTable
@@ -29,7 +29,7 @@ final class TableReplicator: Sendable {
     private let rpc: MemberRPC
     private let logger: Logger
     private let state = NIOLockedValueBox(State())
-    private let writers = AsyncSerialQueue()
+    private let writeQueue = AsyncSerialQueue()
 
     /// Creates a replicator.
     ///
@@ -49,7 +49,7 @@ final class TableReplicator: Sendable {
     func restore() async {
         let (table, path) = (self.table, self.path)
         let isRead = try? await NIOThreadPool.singleton.runIfActive {
-            let file = try? FileContents(path: path, maxSize: Self.fileSizeMax, isRegular: true)
+            let file = try? FileContents(path: path, maxSize: Self.maxFileSize, isRegular: true)
             guard let file, !table.read(file: file.bytes, now: WallClock.milliseconds) else { return true }
             FileOperations.move(path, to: path + ".damaged")
             return false
@@ -57,7 +57,7 @@ final class TableReplicator: Sendable {
         if isRead == false {
             self.logger.warning("damaged state file moved aside", metadata: ["file": "\(path)"])
         }
-        self.state.withLockedValue { $0.written = table.changes }
+        self.state.withLockedValue { $0.savedChangeCount = table.writeCount }
     }
 
     /// Runs until cancelled.
@@ -70,8 +70,8 @@ final class TableReplicator: Sendable {
             var (rounds, writtenIn) = (0, 0)
             while (try? await Task.sleep(for: Self.syncInterval)) != nil {
                 rounds += 1
-                if rounds.isMultiple(of: 12) { self.table.sweep(now: WallClock.milliseconds) }
-                guard rounds - writtenIn > self.state.withLockedValue({ $0.size }) / Self.bytesPerInterval else {
+                if rounds.isMultiple(of: 12) { self.table.removeExpired(now: WallClock.milliseconds) }
+                guard rounds - writtenIn > self.state.withLockedValue({ $0.fileSize }) / Self.bytesPerInterval else {
                     continue
                 }
                 writtenIn = rounds
@@ -109,14 +109,14 @@ final class TableReplicator: Sendable {
             let (others, own) = (self.rpc.peers, self.rpc.localName)
             self.state.withLockedValue { state in state.cursors = state.cursors.filter { others.contains($0.key) } }
             for member in (others.filter { $0 > own } + others.filter { $0 < own }).prefix(3) {
-                guard await self.read(from: member) else { continue }
+                guard await self.pull(from: member) else { continue }
                 isRead = true
                 break
             }
         }
     }
 
-    private func read(from member: String) async -> Bool {
+    private func pull(from member: String) async -> Bool {
         while !Task.isCancelled {
             let cursor = self.state.withLockedValue { $0.cursors[member] } ?? SharedTableCursor()
             let responses = await self.rpc.call(self.topics.changes, cursor, of: [member], for: SharedTablePage.self)
@@ -131,25 +131,25 @@ final class TableReplicator: Sendable {
     // MARK: Persistence
 
     /// Writes the file if the table has changed, and returns the error message on failure.
-    func write() async -> String? { await self.writers.run { await self.performWrite() } ?? nil }
+    func write() async -> String? { await self.writeQueue.run { await self.performWrite() } ?? nil }
 
     private func performWrite() async -> String? {
-        let (table, path, changes) = (self.table, self.path, self.table.changes)
-        guard self.state.withLockedValue({ $0.written }) != changes else { return nil }
+        let (table, path, changes) = (self.table, self.path, self.table.writeCount)
+        guard self.state.withLockedValue({ $0.savedChangeCount }) != changes else { return nil }
         var reason: String?
         do {
             try await NIOThreadPool.singleton.runIfActive {
                 let bytes = table.fileBytes
-                self.state.withLockedValue { $0.size = bytes.count }
+                self.state.withLockedValue { $0.fileSize = bytes.count }
                 try FileOperations.replace(path, with: bytes, isPrivate: true)
             }
         } catch {
             reason = "\(path): \((error as? FileOperations.Failure)?.text ?? "\(error)")"
         }
         let isFirstFailure = self.state.withLockedValue { [reason] state in
-            defer { state.hasFailed = reason != nil }
-            if reason == nil { state.written = changes }
-            return !state.hasFailed
+            defer { state.lastWriteFailed = reason != nil }
+            if reason == nil { state.savedChangeCount = changes }
+            return !state.lastWriteFailed
         }
         if let reason, isFirstFailure {
             self.logger.warning(

@@ -15,7 +15,7 @@ final class BundleCache: Sendable {
     /// The maximum number of cached bundles, and their lifetime after the last use.
     private static let limits = (count: 4, time: Duration.seconds(30))
     /// How long a bundle that is on disk stays in memory after a member fetched a chunk.
-    private static let storedTime = Duration.seconds(2)
+    private static let storedBundleRetention = Duration.seconds(2)
     /// How long to wait for progress from one member before trying the next.
     private static let sourceTimeout = Duration.seconds(5)
 
@@ -44,14 +44,14 @@ final class BundleCache: Sendable {
 
         var isNeeded: Bool {
             self.isStored
-                ? self.lastServed.map { .now - $0 < BundleCache.storedTime } ?? false
+                ? self.lastServed.map { .now - $0 < BundleCache.storedBundleRetention } ?? false
                 : .now - self.lastUsed < BundleCache.limits.time
         }
     }
 
     private struct State {
         var cached: [String: CachedBundle] = [:]
-        var allowance = EventRateLimiter(burst: 16, perSecond: 128)
+        var chunkRateLimiter = EventRateLimiter(burst: 16, perSecond: 128)
         var isReading = false
     }
 
@@ -61,7 +61,7 @@ final class BundleCache: Sendable {
 
     init(store: RolloutStore?, rpc: MemberRPC) {
         (self.store, self.rpc) = (store, rpc)
-        rpc.handle(Self.topic) { (request: Chunk) in self.chunk(request) }
+        rpc.handle(Self.topic) { (request: Chunk) in self.serveChunk(request) }
     }
 
     /// Evicts idle bundles, except those in `hashes` that are not on disk.
@@ -96,7 +96,7 @@ final class BundleCache: Sendable {
             guard offset >= 0, offset <= cached.bytes.count else {
                 return "a chunk of the upload is missing; try again"
             }
-            guard offset + bytes.count <= ConfigurationBundle.packedSizeMax else { return "the files are too large" }
+            guard offset + bytes.count <= ConfigurationBundle.maxPackedSize else { return "the files are too large" }
             if !cached.isWhole { cached.bytes += bytes.dropFirst(cached.bytes.count - offset) }
             return nil
         }
@@ -130,7 +130,7 @@ final class BundleCache: Sendable {
     /// Returns nil after `timeout` without progress.
     ///
     /// The members in `sources` are tried first, each for a while, because they may still be fetching it themselves.
-    func find(_ hash: String, from sources: [String], timeout: Duration) async -> [UInt8]? {
+    func fetch(_ hash: String, from sources: [String], timeout: Duration) async -> [UInt8]? {
         if let local = await self.localBundle(hash, isComplete: false) { return local }
         var (sources, progress, since) = (sources[...], ContinuousClock.now, ContinuousClock.now)
         var (other, delay) = (self.rpc.peers.randomElement(), Duration.zero)
@@ -158,14 +158,14 @@ final class BundleCache: Sendable {
     /// Handles a member's chunk request.
     ///
     /// The chunk is empty if this node lacks the data or is rate-limited.
-    private func chunk(_ request: Chunk) -> Chunk {
+    private func serveChunk(_ request: Chunk) -> Chunk {
         let (chunk, mayRead) = self.state.withLockedValue { state -> (Chunk, Bool) in
             guard let cached = state.cached[request.hash] else {
                 defer { state.isReading = true }
                 return (Chunk(), !state.isReading)
             }
             guard cached.bytes.count > request.offset || cached.isWhole,
-                state.allowance.allow(at: StatisticsSampler.now)
+                state.chunkRateLimiter.allow(at: StatisticsSampler.now)
             else {
                 return (Chunk(), false)
             }

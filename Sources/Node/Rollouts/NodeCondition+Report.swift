@@ -4,10 +4,10 @@ import Statistics
 
 extension NodeCondition {
     /// The names of the error reasons attributed to the node or a backend.
-    private static let failures = Set(
+    private static let failureReasons = Set(
         LocalResponseReason.allCases.filter { $0.status >= 500 || $0.isBackendFailure }.map { "\($0.name)" }
     )
-    private static let rejections = Set(
+    private static let rejectionReasons = Set(
         LocalResponseReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
     )
 
@@ -18,22 +18,22 @@ extension NodeCondition {
         for pool in report.pools {
             self.backendsDown += pool.backends.count { $0.state == .down }
             var counted = Self.outcomes(byStatus: pool.responses)
-            let reasons = pool.reasons.filter { Self.failures.contains($0.key) }
+            let reasons = pool.errorsByReason.filter { Self.failureReasons.contains($0.key) }
             // Aborted responses and layer 4 connections have a failure reason but no 5xx status.
             counted.failures = max(counted.failures, reasons.values.reduce(0, +))
             counted.reasons.merge(reasons, uniquingKeysWith: +)
             for (bound, count) in zip(pool.duration.bounds + [.infinity], pool.duration.counts) {
                 counted.durations[
-                    TrafficStats.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() }
-                        ?? TrafficStats.bounds.count
+                    TrafficStats.durationBucketBounds.firstIndex { Double($0) >= (bound * 1e6).rounded() }
+                        ?? TrafficStats.durationBucketBounds.count
                 ] += count
             }
             self.outcomes = self.outcomes + counted
         }
         for listener in report.listeners {
             var counted = Self.outcomes(byStatus: listener.localResponses)
-            let failed = listener.reasons.filter { Self.failures.contains($0.key) }
-            let refused = listener.reasons.filter { Self.rejections.contains($0.key) }
+            let failed = listener.errorsByReason.filter { Self.failureReasons.contains($0.key) }
+            let refused = listener.errorsByReason.filter { Self.rejectionReasons.contains($0.key) }
             let counts = [failed, refused, listener.handshakeFailures].map { $0.values.reduce(0, +) }
             counted.failures += counts[0]
             counted.rejections += counts[1] + counts[2]

@@ -17,37 +17,37 @@ final class RolloutAgent: Sendable {
 
     /// State used only by the ``run(_:)`` task.
     private struct WorkerState {
-        var written: RolloutHistory?
-        var failed: (edition: Revision?, time: ContinuousClock.Instant)?
-        var former: SharedConfiguration.Selection?
+        var savedHistory: RolloutHistory?
+        var lastFailure: (edition: Revision?, time: ContinuousClock.Instant)?
+        var previousSelection: SharedConfiguration.Selection?
         /// The files unpacked to validate a rollout, kept until they are served.
-        var checked: (id: UInt64, edition: Revision, part: SharedFragment)?
+        var validated: (id: UInt64, edition: Revision, part: SharedFragment)?
     }
 
-    let name: String
+    let hostName: String
     let bundles: BundleCache
     private let store: RolloutStore?
-    private let parts: NodeComponents
+    private let components: NodeComponents
     private let rpc: MemberRPC
     private let instance: Int
     private let logger: Logger
     private let state: NIOLockedValueBox<(standing: RolloutNodeStatus, counts: [NodeCondition], isCaughtUp: Bool)>
     private let wakeups = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
-    init(_ part: Node.ClusterContext, _ parts: NodeComponents) {
-        (self.parts, self.rpc, self.instance, self.logger) = (
-            parts, part.rpc, part.instance ?? 1, part.logger
+    init(_ part: Node.ClusterContext, _ components: NodeComponents) {
+        (self.components, self.rpc, self.instance, self.logger) = (
+            components, part.rpc, part.instance ?? 1, part.logger
         )
-        self.store = parts.configuration == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
+        self.store = components.sharedConfiguration == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
         self.bundles = BundleCache(store: self.store, rpc: part.rpc)
-        let info = Node.facts(part)
+        let info = Node.memberMetadata(part)
         var status = RolloutNodeStatus()
         (status.host, status.zone, status.processNonce) = (info.host, info.zone, .random(in: 1 ... .max))
         (status.isParticipating, status.servedRevision) = (
-            self.store != nil, parts.configuration?.selection.withLockedValue { $0.revision }
+            self.store != nil, components.sharedConfiguration?.selection.withLockedValue { $0.revision }
         )
-        (self.name, self.state) = (info.host, NIOLockedValueBox((status, [], false)))
-        if self.store != nil { parts.readiness.sharedConfiguration(isServed: false, "syncing with the cluster") }
+        (self.hostName, self.state) = (info.host, NIOLockedValueBox((status, [], false)))
+        if self.store != nil { components.readiness.setRolloutCheck(isServed: false, "syncing with the cluster") }
     }
 
     var isParticipating: Bool { self.store != nil }
@@ -56,17 +56,17 @@ final class RolloutAgent: Sendable {
         var status = self.state.withLockedValue { $0.standing }
         guard self.isParticipating else { return status }
         (status.isReady, status.hasListeners) = (
-            self.parts.readiness.report.ready, !self.parts.reload.file.listeners.isEmpty
+            self.components.readiness.report.ready, !self.components.reloader.fileConfiguration.listeners.isEmpty
         )
         return status
     }
 
     func wake() { self.wakeups.continuation.yield() }
 
-    func untilJoined() async { await self.parts.readiness.untilStartupNotifiedOrShutdown() }
+    func waitUntilJoined() async { await self.components.readiness.waitForStartupOrShutdown() }
 
     /// Records that the rollout history was synced from the members, or that none responds.
-    func caughtUp() {
+    func markCaughtUp() {
         self.state.withLockedValue { $0.isCaughtUp = true }
         self.wake()
     }
@@ -77,8 +77,9 @@ final class RolloutAgent: Sendable {
     func run(_ machine: @escaping @Sendable () -> RolloutStateMachine) async {
         await withDiscardingTaskGroup { group in
             group.addTask {
-                var work = WorkerState(written: self.parts.configuration?.history)
-                for await _ in self.wakeups.stream where self.isParticipating && !self.parts.readiness.isShuttingDown {
+                var work = WorkerState(savedHistory: self.components.sharedConfiguration?.history)
+                for await _ in self.wakeups.stream
+                where self.isParticipating && !self.components.readiness.isShuttingDown {
                     await self.reconcile(machine, &work)
                 }
             }
@@ -103,10 +104,10 @@ final class RolloutAgent: Sendable {
     ///
     /// `isBaseline` is true while no rollout is running.
     private func sampleCounters(isBaseline: Bool) async {
-        let readiness = self.parts.readiness
+        let readiness = self.components.readiness
         guard !readiness.isShuttingDown else { return }
         let now = NodeCondition(
-            await self.parts.proxy.report(),
+            await self.components.proxy.report(),
             isHealthy: readiness.report.ready || readiness.isDraining
         )
         self.state.withLockedValue { state in
@@ -122,29 +123,31 @@ final class RolloutAgent: Sendable {
 
     private func reconcile(_ machine: () -> RolloutStateMachine, _ work: inout WorkerState) async {
         let (known, present) = (machine(), self.state.withLockedValue { $0 })
-        if known.history != work.written, let store = self.store {
+        if known.history != work.savedHistory, let store = self.store {
             let written: Void? = try? await NIOThreadPool.singleton.runIfActive {
                 try store.write(known.history, serving: present.standing.servedRevision)
             }
-            if written != nil { work.written = known.history }
+            if written != nil { work.savedHistory = known.history }
         }
         let isBackingOff =
-            work.failed.map { $0.edition == known.desiredRevision && .now - $0.time < Self.retryDelay } ?? false
+            work.lastFailure.map { $0.edition == known.desiredRevision && .now - $0.time < Self.retryDelay } ?? false
         if known.desiredRevision != present.standing.servedRevision, !isBackingOff {
-            let errors = await self.serve(known.desiredRevision, of: known.history.current, &work)
-            work.failed = errors.isEmpty ? nil : (known.desiredRevision, .now)
+            let errors = await self.activate(known.desiredRevision, of: known.history.current, &work)
+            work.lastFailure = errors.isEmpty ? nil : (known.desiredRevision, .now)
             self.state.withLockedValue { state in
                 state.standing.errors = Self.shortened(errors)
-                if let running = known.running, running.revision == known.desiredRevision {
+                if let running = known.runningRollout, running.revision == known.desiredRevision {
                     state.standing.validatedRolloutID = running.id
                 }
             }
         }
         self.updateReadiness(wanted: machine().desiredRevision)
-        guard let running = machine().running, running.step == 0, self.status.validatedRolloutID != running.id else {
+        guard let running = machine().runningRollout, running.startedStepCount == 0,
+            self.status.validatedRolloutID != running.id
+        else {
             return
         }
-        let errors = await self.check(running, &work)
+        let errors = await self.validate(running, &work)
         self.state.withLockedValue {
             ($0.standing.validatedRolloutID, $0.standing.errors) = (running.id, Self.shortened(errors))
         }
@@ -162,11 +165,11 @@ final class RolloutAgent: Sendable {
             ?? (status.hasListeners ? "serves its local file" : "waiting for the first rollout")
         let lack =
             status.servedRevision == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
-        self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && status.hasListeners, served + lack)
+        self.components.readiness.setRolloutCheck(isServed: lack.isEmpty && status.hasListeners, served + lack)
     }
 
     /// The members from which this node first tries to fetch a rollout's bundle.
-    private func sources(of rollout: Rollout?) -> [String] {
+    private func bundleSources(of rollout: Rollout?) -> [String] {
         guard let rollout else { return [] }
         let (hosts, able, own) = (Set(rollout.hosts), self.rpc.peers, self.rpc.localName)
         let participants = self.rpc.liveMembers.filter { hosts.contains($0.metadata.host) }.map(\.identity.name)
@@ -182,7 +185,11 @@ final class RolloutAgent: Sendable {
         -> SharedFragment
     {
         guard let store = self.store,
-            let packed = await self.bundles.find(revision.hash, from: self.sources(of: rollout), timeout: .seconds(30))
+            let packed = await self.bundles.fetch(
+                revision.hash,
+                from: self.bundleSources(of: rollout),
+                timeout: .seconds(30)
+            )
         else {
             throw InvalidConfigurationError(["error: no member provided the files of revision \(revision.number)"])
         }
@@ -195,14 +202,20 @@ final class RolloutAgent: Sendable {
         }
     }
 
-    private func check(_ rollout: Rollout, _ work: inout WorkerState) async -> [String] {
-        let siblings = self.rpc.liveMembers.filter { $0.metadata.host == self.name }.map { Int($0.metadata.instance) }
+    private func validate(_ rollout: Rollout, _ work: inout WorkerState) async -> [String] {
+        let siblings = self.rpc.liveMembers.filter { $0.metadata.host == self.hostName }.map {
+            Int($0.metadata.instance)
+        }
         do throws(InvalidConfigurationError) {
             let part = try await self.fragment(rollout.revision, of: rollout)
-            work.checked = (rollout.id, rollout.revision, part)
+            work.validated = (rollout.id, rollout.revision, part)
             let instances = (siblings + [self.instance]).max() ?? 1
             let errors =
-                await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
+                await self.components.rolloutValidator?.errors(
+                    of: part,
+                    beside: self.components.reloader.fileConfiguration,
+                    instances: instances
+                ) ?? []
             // Show the original file names instead of the stored paths.
             return errors.map { error in part.localPaths.reduce(error) { $0.replacing($1.value, with: $1.key) } }
         } catch {
@@ -211,35 +224,37 @@ final class RolloutAgent: Sendable {
     }
 
     /// Switches the node to a revision, and returns the errors if that fails.
-    private func serve(_ revision: Revision?, of rollout: Rollout?, _ work: inout WorkerState) async -> [String] {
-        guard let configuration = self.parts.configuration else { return [] }
+    private func activate(_ revision: Revision?, of rollout: Rollout?, _ work: inout WorkerState) async -> [String] {
+        guard let configuration = self.components.sharedConfiguration else { return [] }
         var next = SharedConfiguration.Selection(revision: revision)
         do throws(InvalidConfigurationError) {
-            if let checked = work.checked.take(), checked.id == rollout?.id, checked.edition == revision {
-                next.part = checked.part
+            if let validated = work.validated.take(), validated.id == rollout?.id, validated.edition == revision {
+                next.fragment = validated.part
             } else if let revision {
-                next.part = try await self.fragment(revision, of: rollout)
+                next.fragment = try await self.fragment(revision, of: rollout)
             }
         } catch {
             return error.lines
         }
-        if work.former?.revision == revision { next.former = work.former?.former }
+        if work.previousSelection?.revision == revision {
+            next.lastServedConfiguration = work.previousSelection?.lastServedConfiguration
+        }
         var present = configuration.selection.withLockedValue { $0 }
-        let file = self.parts.reload.file
+        let file = self.components.reloader.fileConfiguration
         configuration.selection.withLockedValue { [next] in $0 = next }
-        let outcome = await self.parts.reload.run()
+        let outcome = await self.components.reloader.run()
         let errors: [String] =
             switch outcome {
             case .applied: []
             case .rejected(let lines), .incomplete(let lines): lines
             case .unavailable(let reason): ["error: \(reason)"]
             }
-        next.former = nil
+        next.lastServedConfiguration = nil
         configuration.selection.withLockedValue { [next, present] in $0 = errors.isEmpty ? next : present }
-        if case .incomplete = outcome { _ = await self.parts.reload.run() }
+        if case .incomplete = outcome { _ = await self.components.reloader.run() }
         guard errors.isEmpty else { return errors }
-        present.former = file
-        work.former = present
+        present.lastServedConfiguration = file
+        work.previousSelection = present
         // Reset the baseline, so traffic under the previous revision does not count for the new one.
         await self.sampleCounters(isBaseline: false)
         self.state.withLockedValue { ($0.standing.servedRevision, $0.counts) = (revision, [$0.standing.current]) }

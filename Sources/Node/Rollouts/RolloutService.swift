@@ -30,21 +30,21 @@ final class RolloutService: Service {
         }
     }
 
-    private let host: RolloutAgent
+    private let agent: RolloutAgent
     private let rpc: MemberRPC
     private let logger: Logger
     private let machine: NIOLockedValueBox<RolloutStateMachine>
     private let lastReport = NIOLockedValueBox<(time: ContinuousClock.Instant, report: RolloutsDocument)?>(nil)
-    private let commands = AsyncSerialQueue()
+    private let commandQueue = AsyncSerialQueue()
 
     private static var now: UInt64 { StatisticsSampler.now.nanoseconds / 1_000_000 }
 
     init(_ host: RolloutAgent, history: RolloutHistory, rpc: MemberRPC, logger: Logger) {
-        (self.host, self.rpc, self.logger) = (host, rpc, logger)
-        self.machine = NIOLockedValueBox(RolloutStateMachine(host: host.name, history: history, now: Self.now))
+        (self.agent, self.rpc, self.logger) = (host, rpc, logger)
+        self.machine = NIOLockedValueBox(RolloutStateMachine(host: host.hostName, history: history, now: Self.now))
         rpc.handle(Self.topic) { (message: Message) in
             let isLeading = message.leader.map { $0 < rpc.localName } ?? false
-            self.change { $0.merge(message.history, isLeading: isLeading, now: Self.now) }
+            self.updateState { $0.merge(message.history, isLeading: isLeading, now: Self.now) }
             return Message(history: self.history, status: self.status)
         }
     }
@@ -52,22 +52,24 @@ final class RolloutService: Service {
     private var history: RolloutHistory { self.machine.withLockedValue { $0.history } }
 
     private var status: RolloutNodeStatus {
-        var status = self.host.status
+        var status = self.agent.status
         status.progress = self.machine.withLockedValue { $0.progress }
         return status
     }
 
     /// Mutates the state machine, and wakes the agent if the current rollout changed.
-    private func change(_ change: (inout RolloutStateMachine) -> Void) {
+    private func updateState(_ change: (inout RolloutStateMachine) -> Void) {
         let (before, after) = self.machine.withLockedValue { machine in
             let before = machine.history.current
             change(&machine)
             return (before, machine.history.current)
         }
-        guard let after, after.id != before?.id || after.step != before?.step || after.state != before?.state else {
+        guard let after,
+            after.id != before?.id || after.startedStepCount != before?.startedStepCount || after.state != before?.state
+        else {
             return
         }
-        self.host.wake()
+        self.agent.wake()
         if after.state != .running, before?.state == .running {
             self.logger.log(
                 level: after.state == .done ? .notice : .warning,
@@ -80,18 +82,18 @@ final class RolloutService: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
-                group.addTask { await self.host.run { self.machine.withLockedValue { $0 } } }
-                if self.host.isParticipating { await self.catchUp() }
+                group.addTask { await self.agent.run { self.machine.withLockedValue { $0 } } }
+                if self.agent.isParticipating { await self.catchUp() }
                 var last = ContinuousClock.now
                 while (try? await Task.sleep(
-                    for: self.history.current == nil && !self.host.isParticipating
+                    for: self.history.current == nil && !self.agent.isParticipating
                         ? Self.intervals.settled : Self.intervals.running
                 )) != nil {
                     guard self.history.current?.state == .running || .now - last >= Self.intervals.settled else {
                         continue
                     }
                     last = .now
-                    await self.exchange()
+                    await self.runSyncRound()
                 }
             }
         }
@@ -101,38 +103,38 @@ final class RolloutService: Service {
     ///
     /// If no member responds, the local history applies.
     private func catchUp() async {
-        await self.host.untilJoined()
+        await self.agent.waitUntilJoined()
         for _ in 0..<50 {
             let isKnown = self.rpc.liveMembers.allSatisfy { $0.protocolNumber != nil }
             if isKnown, self.rpc.peers.isEmpty { break }
             if isKnown, await self.sync(nil).count > 1 { break }
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
-        self.host.caughtUp()
+        self.agent.markCaughtUp()
     }
 
     /// Maps each live node that supports rollouts to its host.
-    private var living: [String: String] {
+    private var hostsByLiveNode: [String: String] {
         let able = Set(self.rpc.peers)
         let others = self.rpc.liveMembers.filter { able.contains($0.identity.name) }.map {
             ($0.identity.name, $0.metadata.host)
         }
-        return Dictionary(others + [(self.rpc.localName, self.host.name)]) { _, own in own }
+        return Dictionary(others + [(self.rpc.localName, self.agent.hostName)]) { _, own in own }
     }
 
-    private func exchange() async {
-        let (name, living) = (self.rpc.localName, self.living)
-        guard self.host.isParticipating,
-            self.machine.withLockedValue({ $0.leads(as: name, among: living, now: Self.now) })
+    private func runSyncRound() async {
+        let (name, hostsByLiveNode) = (self.rpc.localName, self.hostsByLiveNode)
+        guard self.agent.isParticipating,
+            self.machine.withLockedValue({ $0.shouldLead(as: name, among: hostsByLiveNode, now: Self.now) })
         else {
-            self.change { $0.becomeFollower() }
-            if self.host.isParticipating || self.history.current != nil {
+            self.updateState { $0.becomeFollower() }
+            if self.agent.isParticipating || self.history.current != nil {
                 _ = await self.sync(self.rpc.peers.randomElement().map { [$0] } ?? [])
             }
             return
         }
         let (statuses, before) = (await self.sync(nil, leader: name), self.history)
-        self.change { $0.lead(statuses, living: living, now: Self.now, clock: WallClock.milliseconds) }
+        self.updateState { $0.advance(statuses, living: hostsByLiveNode, now: Self.now, clock: WallClock.milliseconds) }
         if self.history != before { _ = await self.sync(nil, leader: name) }
     }
 
@@ -146,7 +148,9 @@ final class RolloutService: Service {
             of: names,
             for: Message.self
         )
-        self.change { machine in for response in responses.values { machine.merge(response.history, now: Self.now) } }
+        self.updateState { machine in
+            for response in responses.values { machine.merge(response.history, now: Self.now) }
+        }
         return responses.compactMapValues(\.status).merging([self.rpc.localName: self.status]) { _, own in own }
     }
 
@@ -167,7 +171,9 @@ extension RolloutService: RolloutAdmin {
     func report() async -> RolloutsDocument {
         let (statuses, able) = (await self.sync(nil), Set(self.rpc.peers))
         let all =
-            self.rpc.liveMembers.map { ($0.identity.name, $0.metadata.host) } + [(self.rpc.localName, self.host.name)]
+            self.rpc.liveMembers.map { ($0.identity.name, $0.metadata.host) } + [
+                (self.rpc.localName, self.agent.hostName)
+            ]
         let members = all.sorted { $0.0 < $1.0 }.map { name, host -> RolloutsDocument.Member in
             guard let status = statuses[name] else {
                 return .init(name: name, host: host, participation: able.contains(name) ? .unresponsive : .unsupported)
@@ -187,26 +193,26 @@ extension RolloutService: RolloutAdmin {
         return report
     }
 
-    func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
-        try self.host.bundles.add(part, at: offset, of: hash)
+    func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
+        try self.agent.bundles.add(part, at: offset, of: hash)
     }
 
     func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8] {
         if self.history.current == nil { _ = await self.sync(nil) }
-        guard let revision = number.map(self.history.revision) ?? self.history.stable else {
+        guard let revision = number.map(self.history.revision) ?? self.history.stableRevision else {
             throw RolloutCommandError(
                 number.map { "no rollout has the number \($0); see apus rollout list" }
                     ?? "no shared configuration is served"
             )
         }
-        guard let bytes = await self.host.bundles.find(revision.hash, from: [], timeout: .seconds(3)) else {
+        guard let bytes = await self.agent.bundles.fetch(revision.hash, from: [], timeout: .seconds(3)) else {
             throw RolloutCommandError("no live member has the files of revision \(revision.number)")
         }
         return bytes
     }
 
     func begin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64 {
-        let outcome = await self.commands.run { () -> Result<UInt64, RolloutCommandError> in
+        let outcome = await self.commandQueue.run { () -> Result<UInt64, RolloutCommandError> in
             do throws(RolloutCommandError) { return .success(try await self.performBegin(subject, options)) } catch {
                 return .failure(error)
             }
@@ -221,15 +227,17 @@ extension RolloutService: RolloutAdmin {
         var draft = Rollout()
         switch subject {
         case .bundle(let hash):
-            guard await self.host.bundles.localBundle(hash) != nil else {
+            guard await self.agent.bundles.localBundle(hash) != nil else {
                 throw RolloutCommandError("the upload is incomplete; try again")
             }
             draft.revision.hash = hash
         case .rollback(let number):
             var isEnded = false
-            if number == nil { self.change { isEnded = $0.abort(by: options.author, clock: WallClock.milliseconds) } }
+            if number == nil {
+                self.updateState { isEnded = $0.abort(by: options.author, clock: WallClock.milliseconds) }
+            }
             if isEnded { return await self.announce() }
-            guard let wanted = number ?? self.history.previous?.number else {
+            guard let wanted = number ?? self.history.previousRevision?.number else {
                 throw RolloutCommandError("there is no earlier revision to roll back to")
             }
             draft.revision.hash = ConfigurationBundle.hash(of: try await self.bundle(wanted))
@@ -246,7 +254,7 @@ extension RolloutService: RolloutAdmin {
         (draft.id, draft.options, draft.origin) = (.random(in: 1 ... .max), options, self.rpc.localName)
         (draft.options.note, draft.times.began) = (note, WallClock.milliseconds)
         var rejection: String?
-        self.change { machine in
+        self.updateState { machine in
             do throws(RolloutStateMachine.Rejection) { try machine.begin(draft, statuses, now: Self.now) } catch {
                 rejection = error.message
             }

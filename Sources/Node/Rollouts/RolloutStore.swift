@@ -38,9 +38,11 @@ struct RolloutStore: Sendable {
     /// Writes the history, and deletes bundles that are neither in it nor being served.
     func write(_ history: RolloutHistory, serving revision: Revision?) throws(InvalidConfigurationError) {
         try self.write("book", Self.magic + Packer.bytes(history))
-        let unpacked = Set([revision, history.current?.revision, history.current?.base].compactMap { $0?.hash })
-        let kept = history.hashes.union(unpacked)
-        for name in FileOperations.names(in: self.path) where !name.hasPrefix("book") && !name.hasPrefix(".") {
+        let unpacked = Set(
+            [revision, history.current?.revision, history.current?.baseRevision].compactMap { $0?.hash }
+        )
+        let kept = history.bundleHashes.union(unpacked)
+        for name in FileOperations.entryNames(in: self.path) where !name.hasPrefix("book") && !name.hasPrefix(".") {
             let hash = String(name.prefix { $0 != "." })
             if !(name == hash ? kept : unpacked).contains(hash) { unlink("\(self.path)/\(name)") }
         }
@@ -51,7 +53,7 @@ struct RolloutStore: Sendable {
         guard hash.allSatisfy(\.isHexDigit) else { return nil }
         let file = try? FileContents(
             path: "\(self.path)/\(hash)",
-            maxSize: ConfigurationBundle.packedSizeMax,
+            maxSize: ConfigurationBundle.maxPackedSize,
             isRegular: true
         )
         return file.flatMap { ConfigurationBundle.hash(of: $0.bytes) == hash ? $0.bytes : nil }
@@ -76,7 +78,7 @@ struct RolloutStore: Sendable {
         return SharedFragment(
             name: first.path,
             localPaths: places,
-            includeMatches: bundle.matches,
+            includeMatches: bundle.pathsByIncludePattern,
             directory: self.settings.directory
         )
     }

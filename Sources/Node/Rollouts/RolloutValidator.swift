@@ -20,15 +20,18 @@ struct RolloutValidator: Sendable {
         let configuration: Configuration
         do {
             configuration = try await NIOThreadPool.singleton.runIfActive {
-                try self.load(part, self.host(current, instances))
+                try self.load(part, self.hostInfo(current, instances))
             }
         } catch {
             return (error as? InvalidConfigurationError)?.lines ?? ["error: \(error)"]
         }
-        var errors = ConfigurationReloader.keysRequiringRestart(from: current, to: configuration.using(self.inherited))
-            .map {
-                "error: \($0): changed in the host's local file since startup; restart the node first"
-            }
+        var errors = ConfigurationReloader.keysRequiringRestart(
+            from: current,
+            to: configuration.assigningSockets(self.inherited)
+        )
+        .map {
+            "error: \($0): changed in the host's local file since startup; restart the node first"
+        }
         for listener in configuration.listeners
         where listener.address == nil && !self.inherited.contains(where: { $0.name == listener.socket }) {
             let name = listener.socket ?? ""
@@ -41,12 +44,15 @@ struct RolloutValidator: Sendable {
             in: part
         )
         return errors
-            + (await self.resolutionErrors(Self.names(in: configuration).subtracting(Self.names(in: current)), in: part))
+            + (await self.resolutionErrors(
+                Self.backendHostNames(in: configuration).subtracting(Self.backendHostNames(in: current)),
+                in: part
+            ))
     }
 
     // MARK: Ports
 
-    private func host(_ current: Configuration, _ instances: Int) -> HostInfo {
+    private func hostInfo(_ current: Configuration, _ instances: Int) -> HostInfo {
         var sockets: [String: [Endpoint]] = [:]
         for socket in self.inherited {
             if let address = ListeningSocket.boundAddress(of: socket.descriptor) {
@@ -59,7 +65,7 @@ struct RolloutValidator: Sendable {
             + current.adminAccess.otherAddresses.map(Optional.some)
         let own = (1...instances).flatMap { instance in moving.map { $0?.forInstance(instance) } }
         let taken = Set((own + [current.health?.address] + current.listeners.map(\.address)).compactMap { $0?.port })
-        return HostInfo(instances: instances, sockets: sockets) { address, use in
+        return HostInfo(instanceCount: instances, sockets: sockets) { address, use in
             guard use != .systemd, let port = address.port, port != 0, !taken.contains(port) else { return nil }
             return Self.bindError(at: address, isDatagram: use == .udp).map { FileProblem($0) }
         }
@@ -105,7 +111,7 @@ struct RolloutValidator: Sendable {
 
     // MARK: Names
 
-    private static func names(in configuration: Configuration) -> Set<String> {
+    private static func backendHostNames(in configuration: Configuration) -> Set<String> {
         Set(
             configuration.pools.flatMap(\.backends).compactMap {
                 if case .host(let name, _) = $0.address { name } else { nil }

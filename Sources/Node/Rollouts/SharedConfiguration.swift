@@ -13,15 +13,15 @@ package final class SharedConfiguration: Sendable {
     struct Selection: Sendable {
         /// Nil if only the local file is served.
         var revision: Revision?
-        var part: SharedFragment?
+        var fragment: SharedFragment?
         /// The configuration as last served, so that a rollback works even if the local file has changed since.
-        var former: Configuration?
+        var lastServedConfiguration: Configuration?
     }
 
     /// The configuration at startup.
     package let initial: Configuration
     /// The errors that prevented restoring the previously served revision, if any.
-    package let errors: [String]
+    package let restoreErrors: [String]
     let history: RolloutHistory
     let load: Load
     let selection: NIOLockedValueBox<Selection>
@@ -39,26 +39,26 @@ package final class SharedConfiguration: Sendable {
         (self.history, self.load) = (store?.readHistory() ?? RolloutHistory(), load)
         var (selection, first, errors) = (Selection(), local, [String]())
         let revisions = [
-            self.history.current?.revision(for: local.node.host ?? Node.hostName()), self.history.current?.base,
+            self.history.current?.revision(for: local.node.host ?? Node.hostName()), self.history.current?.baseRevision,
         ]
         for case let revision? in revisions where selection.revision == nil {
             do throws(InvalidConfigurationError) {
                 guard let packed = store?.readBundle(revision.hash),
-                    let part = try store?.unpack(packed, hash: revision.hash)
+                    let fragment = try store?.unpack(packed, hash: revision.hash)
                 else { continue }
-                first = try load(part, HostInfo())
-                selection = Selection(revision: revision, part: part)
+                first = try load(fragment, HostInfo())
+                selection = Selection(revision: revision, fragment: fragment)
             } catch {
                 errors += error.lines
             }
         }
-        (self.selection, self.initial, self.errors) = (NIOLockedValueBox(selection), first, errors)
+        (self.selection, self.initial, self.restoreErrors) = (NIOLockedValueBox(selection), first, errors)
     }
 
     /// The configuration for a reload.
     @Sendable package func read() throws(InvalidConfigurationError) -> Configuration {
         let selection = self.selection.withLockedValue { $0 }
-        if let former = selection.former { return former }
-        return try self.load(selection.part, HostInfo())
+        if let lastServedConfiguration = selection.lastServedConfiguration { return lastServedConfiguration }
+        return try self.load(selection.fragment, HostInfo())
     }
 }

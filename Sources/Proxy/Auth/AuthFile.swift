@@ -12,8 +12,8 @@ final class AuthFile<Content: Sendable>: WatchedFiles {
 
     let watch: NIOLockedValueBox<FileWatch>
     private let path: String
-    private let read: @Sendable ([UInt8]) throws -> Content
-    private let box: NIOLockedValueBox<Snapshot>
+    private let parse: @Sendable ([UInt8]) throws -> Content
+    private let snapshotBox: NIOLockedValueBox<Snapshot>
 
     /// Reads and parses a file, blocking the calling thread.
     ///
@@ -21,24 +21,24 @@ final class AuthFile<Content: Sendable>: WatchedFiles {
     ///   - path: The path of the file.
     ///   - parse: Parses the file's bytes, and throws if they are invalid.
     /// - Throws: ``TLSFileError`` if the file is unreadable or invalid.
-    init(_ path: String, read: @escaping @Sendable ([UInt8]) throws -> Content) throws {
+    init(_ path: String, parse: @escaping @Sendable ([UInt8]) throws -> Content) throws {
         self.path = path
-        self.read = read
+        self.parse = parse
         self.watch = NIOLockedValueBox(FileWatch([path]))
-        self.box = NIOLockedValueBox(
-            Snapshot(content: try Self.content(path, read), generation: .random(in: 0...(.max / 2)))
+        self.snapshotBox = NIOLockedValueBox(
+            Snapshot(content: try Self.loadContent(path, parse), generation: .random(in: 0...(.max / 2)))
         )
     }
 
     /// The most recently loaded content.
-    var current: Snapshot { self.box.withLockedValue { $0 } }
+    var current: Snapshot { self.snapshotBox.withLockedValue { $0 } }
 
     func load() throws {
-        let content = try Self.content(self.path, self.read)
-        self.box.withLockedValue { $0 = Snapshot(content: content, generation: $0.generation + 1) }
+        let content = try Self.loadContent(self.path, self.parse)
+        self.snapshotBox.withLockedValue { $0 = Snapshot(content: content, generation: $0.generation + 1) }
     }
 
-    private static func content(_ path: String, _ read: ([UInt8]) throws -> Content) throws -> Content {
-        try read(try FileContent(path: path).bytes)
+    private static func loadContent(_ path: String, _ parse: ([UInt8]) throws -> Content) throws -> Content {
+        try parse(try FileContent(path: path).bytes)
     }
 }

@@ -13,13 +13,13 @@ package enum AuthFileValidator {
         do {
             switch file {
             case .users(let path):
-                let users = try self.users(try FileContent(path: path).bytes, path)
+                let users = try self.parseUsers(try FileContent(path: path).bytes, path)
                 guard users.count > 0 else {
                     return [FileProblem("\(path): has no users, so all requests are rejected", isWarning: true)]
                 }
                 return FileStamp(path: path)?.isWorldReadable == true
                     ? [FileProblem("\(path): password file is world-readable; run chmod o-r", isWarning: true)] : []
-            case .jwks(let path): _ = try self.keys(try FileContent(path: path).bytes, path)
+            case .jwks(let path): _ = try self.parseKeys(try FileContent(path: path).bytes, path)
             case .passwordHash(let text):
                 guard PasswordHash(text) == nil else { break }
                 return [FileProblem("must be a password hash; generate one with apus passwd or htpasswd -nB")]
@@ -31,7 +31,7 @@ package enum AuthFileValidator {
         return []
     }
 
-    static func users(_ bytes: [UInt8], _ path: String) throws -> PasswordTable {
+    static func parseUsers(_ bytes: [UInt8], _ path: String) throws -> PasswordTable {
         do throws(PasswordTable.ParseError) {
             return try PasswordTable(file: bytes)
         } catch {
@@ -39,7 +39,7 @@ package enum AuthFileValidator {
         }
     }
 
-    static func keys(_ bytes: [UInt8], _ path: String) throws -> JWKSet {
+    static func parseKeys(_ bytes: [UInt8], _ path: String) throws -> JWKSet {
         do throws(JWKSet.ParseError) {
             return try JWKSet(document: bytes)
         } catch {

@@ -27,12 +27,12 @@ final class AuthResultCache: Sendable {
         /// Credentials awaiting verification, queued by client address.
         var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.maxPendingPerClient)
         var files: [WeakFile] = []
-        var fetched: [WeakKeys] = []
+        var remoteKeyReferences: [WeakRemoteJWKS] = []
         /// Fetches keys from URLs; nil until it is first needed.
         var client: HTTPClient?
     }
 
-    private struct WeakKeys {
+    private struct WeakRemoteJWKS {
         weak var keys: RemoteJWKS?
     }
 
@@ -49,10 +49,10 @@ final class AuthResultCache: Sendable {
     /// The threads that verify credentials.
     ///
     /// They are never stopped, so every request gets its result until the process exits.
-    private static let threads: NIOThreadPool = {
-        let threads = NIOThreadPool(numberOfThreads: max(1, System.coreCount / 2))
-        threads.start()
-        return threads
+    private static let threadPool: NIOThreadPool = {
+        let threadPool = NIOThreadPool(numberOfThreads: max(1, System.coreCount / 2))
+        threadPool.start()
+        return threadPool
     }()
 
     private let hmac = HMACSHA256(
@@ -61,7 +61,7 @@ final class AuthResultCache: Sendable {
     private let state = NIOLockedValueBox(State())
 
     /// Returns an HMAC of the byte strings under a random per-process key.
-    func key(_ kind: String, _ texts: [[UInt8]]) -> [UInt8] {
+    func cacheKey(_ kind: String, _ texts: [[UInt8]]) -> [UInt8] {
         // Length prefixes keep different lists from producing the same input.
         self.hmac.authenticationCode(
             of: texts.reduce(into: Array(kind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 }
@@ -108,7 +108,7 @@ final class AuthResultCache: Sendable {
         case .wait: break
         case .verify:
             // One task per queued credential. Each task takes the next one in the fair queue, not necessarily this one.
-            Self.threads.submit { _ in self.verifyNext(now: now) }
+            Self.threadPool.submit { _ in self.verifyNext(now: now) }
         }
     }
 
@@ -150,34 +150,36 @@ final class AuthResultCache: Sendable {
     // MARK: Files
 
     /// Loads a password or key file, blocking the thread, and watches it for changes while it is in use.
-    func file<Content>(
+    func loadFile<Content>(
         _ path: String,
         read: @escaping @Sendable ([UInt8]) throws -> Content
     ) throws -> AuthFile<Content> {
-        let file = try AuthFile(path, read: read)
+        let file = try AuthFile(path, parse: read)
         self.state.withLockedValue { $0.files.append(WeakFile(file: file)) }
         return file
     }
 
     /// Returns the key set for a JWKS URL, shared between routes and across reloads.
-    func keys(at url: String) throws -> RemoteJWKS {
-        let known = self.state.withLockedValue { $0.fetched.lazy.compactMap(\.keys).first { $0.url == url } }
+    func remoteKeySet(at url: String) throws -> RemoteJWKS {
+        let known = self.state.withLockedValue {
+            $0.remoteKeyReferences.lazy.compactMap(\.keys).first { $0.url == url }
+        }
         if let known { return known }
         let keys = try RemoteJWKS(url)
-        self.state.withLockedValue { $0.fetched.append(WeakKeys(keys: keys)) }
+        self.state.withLockedValue { $0.remoteKeyReferences.append(WeakRemoteJWKS(keys: keys)) }
         return keys
     }
 
     /// The remote key sets still in use.
     var remoteKeySets: [RemoteJWKS] {
         self.state.withLockedValue { state in
-            state.fetched.removeAll { $0.keys == nil }
-            return state.fetched.compactMap(\.keys)
+            state.remoteKeyReferences.removeAll { $0.keys == nil }
+            return state.remoteKeyReferences.compactMap(\.keys)
         }
     }
 
     /// The client that fetches keys; the first call creates it, which blocks.
-    func client(on eventLoop: any EventLoop) throws -> HTTPClient {
+    func httpClient(on eventLoop: any EventLoop) throws -> HTTPClient {
         if let client = self.state.withLockedValue({ $0.client }) { return client }
         let client = try HTTPClient(eventLoop: eventLoop)
         self.state.withLockedValue { $0.client = client }

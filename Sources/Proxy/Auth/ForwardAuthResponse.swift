@@ -41,7 +41,7 @@ struct ForwardAuthResponse {
     }
 
     /// The rejection reason for the log.
-    var cause: String { "auth service returned \(self.status)" }
+    var rejectionReason: String { "auth service returned \(self.status)" }
 
     /// The response as relayed to the client.
     var routeResponse: RouteResponse {

@@ -7,7 +7,7 @@ import Routing
 /// Implements `forward_auth`: an external service authorizes each request based on its headers.
 struct ForwardAuthService: Sendable {
     /// The auth response headers that are copied to the backend request.
-    private let copiedNames: [String]
+    private let copiedHeaderNames: [String]
     private let path: String
     /// The `Host` of the subrequest.
     ///
@@ -16,29 +16,29 @@ struct ForwardAuthService: Sendable {
     private let loginRedirect: LoginRedirect?
     private let loginRedirectPolicy: LoginRedirectPolicy
     /// Lowercase names of the request headers to send to the service, or nil for all.
-    private let sentNames: Set<String>?
+    private let sentHeaderNames: Set<String>?
     /// The headers that carry the original method and URL.
     private let originalRequestHeaders: [OriginalRequestHeader]
     private let router: Router
 
     init(_ service: Route.ForwardAuth) throws {
-        self.copiedNames = service.copiedHeaders
+        self.copiedHeaderNames = service.copiedHeaders
         self.path = service.path
         self.host = service.host
         self.loginRedirectPolicy = LoginRedirectPolicy(service.loginFor)
         self.loginRedirect = service.loginURL.map {
             LoginRedirect($0, service, for: LoginRedirectPolicy(service.loginFor))
         }
-        self.sentNames = service.sentHeaders.map { Set($0.map { $0.lowercased() }) }
+        self.sentHeaderNames = service.sentHeaders.map { Set($0.map { $0.lowercased() }) }
         self.originalRequestHeaders = OriginalRequestHeader.all(for: service)
         self.router = try Router([Route(catchAllTo: service.pool)])
     }
 
     /// Returns a copy of the listener for subrequests, with a single route to the service's pool and no limits.
-    func listener(_ listener: LoopListener) -> LoopListener {
-        let own = listener.copy(with: self.router)
+    func subrequestListener(_ listener: LoopListener) -> LoopListener {
+        let own = listener.subrequestCopy(with: self.router)
         own.pools = listener.pools
-        own.isLogged = false
+        own.writesAccessLog = false
         return own
     }
 
@@ -112,7 +112,7 @@ struct ForwardAuthService: Sendable {
 
     /// Returns the original host: the first `X-Forwarded-Host` from a trusted proxy, or else the request's host.
     private static func host(of request: RequestView) -> String {
-        self.forwardedHost.withFirst(in: request) { value in
+        self.forwardedHost.withFirstValue(in: request) { value in
             String(decoding: (value ?? request.requestedHost).prefix { $0 != UInt8(ascii: ",") }, as: UTF8.self)
         }
     }
@@ -132,7 +132,7 @@ struct ForwardAuthService: Sendable {
         default:
             guard RequestClient().trusts(field.known) else { return false }
             let name = String(decoding: field.name.slice(of: bytes), as: UTF8.self).lowercased()
-            return self.sentNames?.contains(name) != false
+            return self.sentHeaderNames?.contains(name) != false
                 && !Self.excludedHeaders.contains(name.replacing("_", with: "-"))
         }
     }
@@ -144,28 +144,28 @@ struct ForwardAuthService: Sendable {
         let cookies = response.headers.filter { $0.name.lowercased() == "set-cookie" }
         switch response.status {
         case 200..<300:
-            let lines = self.copiedNames.flatMap { name in
+            let lines = self.copiedHeaderNames.flatMap { name in
                 response.headers.filter { $0.name.lowercased() == name.lowercased() }.map {
                     (name: name, value: $0.value)
                 }
             }
             return .admitted(AuthenticatedClient(lines), cookies: cookies)
         case 401:
-            guard let loginRedirect = self.loginRedirect, loginRedirect.isWanted(by: request) else { break }
+            guard let loginRedirect = self.loginRedirect, loginRedirect.isRequired(by: request) else { break }
             let (uri, url) = Self.originalTarget(of: request)
             let host = Self.host(of: request)
             return .customResponse(
                 loginRedirect.redirect(request, from: host, uri: uri, url: url, cookies),
-                cause: response.cause
+                cause: response.rejectionReason
             )
         case 301, 302, 303, 307, 308:
             // An API client would follow the redirect and mistake the login page for the requested resource.
             if !self.loginRedirectPolicy.shouldRedirect(request) {
-                return .rejected(cause: response.cause, challenge: nil)
+                return .rejected(cause: response.rejectionReason, challenge: nil)
             }
         case 300..<500: break
-        default: return .unavailable(response.cause)
+        default: return .unavailable(response.rejectionReason)
         }
-        return .customResponse(response.routeResponse, cause: response.cause)
+        return .customResponse(response.routeResponse, cause: response.rejectionReason)
     }
 }

@@ -33,8 +33,8 @@ enum KnownAuthService {
 
 /// Decides which clients are redirected to the login page (`login_for`).
 struct LoginRedirectPolicy: Sendable {
-    private static let mode = RequestHeaderLookup("sec-fetch-mode")
-    private static let requestedWith = RequestHeaderLookup("x-requested-with")
+    private static let fetchModeHeader = RequestHeaderLookup("sec-fetch-mode")
+    private static let requestedWithHeader = RequestHeaderLookup("x-requested-with")
 
     private let policy: Route.ForwardAuth.LoginAudience
 
@@ -51,11 +51,11 @@ struct LoginRedirectPolicy: Sendable {
     /// Whether the request is a browser navigation rather than a script or API call.
     private static func isNavigation(by request: RequestView) -> Bool {
         func value(_ field: RequestHeaderLookup) -> String? {
-            field.withFirst(in: request) { $0.map { String(decoding: $0, as: UTF8.self).lowercased() } }
+            field.withFirstValue(in: request) { $0.map { String(decoding: $0, as: UTF8.self).lowercased() } }
         }
         // Android WebViews put their app's name in this header, so its presence is not enough.
-        if value(self.requestedWith) == "xmlhttprequest" { return false }
-        if let mode = value(self.mode) { return mode == "navigate" }
+        if value(self.requestedWithHeader) == "xmlhttprequest" { return false }
+        if let mode = value(self.fetchModeHeader) { return mode == "navigate" }
         return request.parser.joinedValues(of: "accept", in: request.bytes).withUnsafeBytes(ResponseFormat.prefersHTML)
     }
 }
@@ -83,7 +83,7 @@ struct LoginRedirect: Sendable {
             }
     }
 
-    func isWanted(by request: RequestView) -> Bool { self.policy.shouldRedirect(request) }
+    func isRequired(by request: RequestView) -> Bool { self.policy.shouldRedirect(request) }
 
     /// Builds the redirect to the login page.
     ///
@@ -109,7 +109,7 @@ struct LoginRedirect: Sendable {
         head.writeString(self.loginURL.contains("?") ? "&rd=" : "?rd=")
         let usesRelativeReturnURL =
             self.usesRelativeReturnURL ?? self.isSameOrigin("\(request.client.scheme)://\(host)")
-        head.writeString(PercentEncoding.escaped(usesRelativeReturnURL ? uri : url))
+        head.writeString(PercentEncoding.encodeURLComponent(usesRelativeReturnURL ? uri : url))
         head.writeString("\r\nCache-Control: no-store\r\nContent-Length: 0\r\n")
         for cookie in cookies { head.write(("Set-Cookie", cookie.value)) }
         return RouteResponse(status: status, head: head, body: ByteBuffer())

@@ -43,7 +43,7 @@ protocol Authenticator: Sendable {
 /// Implements `basic_auth`: HTTP Basic authentication.
 struct BasicAuthenticator: Authenticator {
     /// Cache lifetimes in nanoseconds for a correct and an incorrect password.
-    private static let lifetimes: (right: UInt64, wrong: UInt64) = (300_000_000_000, 10_000_000_000)
+    private static let cacheLifetimes: (right: UInt64, wrong: UInt64) = (300_000_000_000, 10_000_000_000)
 
     let authCache: AuthResultCache
     private let userHeader: String?
@@ -62,8 +62,8 @@ struct BasicAuthenticator: Authenticator {
         }
         if let path = passwords.file {
             let written = own
-            let file = try authCache.file(path) { bytes in
-                try AuthFileValidator.users(bytes, path).joined(with: written)
+            let file = try authCache.loadFile(path) { bytes in
+                try AuthFileValidator.parseUsers(bytes, path).joined(with: written)
             }
             self.users = { file.current.content }
         } else {
@@ -76,14 +76,14 @@ struct BasicAuthenticator: Authenticator {
     }
 
     func credential(in request: RequestView, token: [UInt8]?) -> PresentedCredential? {
-        let credentials = self.authorizationHeader.withFirst(in: request) {
+        let credentials = self.authorizationHeader.withFirstValue(in: request) {
             $0.flatMap { BasicCredentials(authorization: $0) }
         }
         guard let credentials else { return nil }
         let users = self.users()
         let hash = users.hash(of: credentials.user)?.text ?? ""
         return PresentedCredential(
-            key: self.authCache.key(
+            key: self.authCache.cacheKey(
                 "password",
                 [credentials.user.utf8, hash.utf8].map { Array($0) } + [credentials.password]
             ),
@@ -96,9 +96,9 @@ struct BasicAuthenticator: Authenticator {
             )
         ) {
             switch users.check(credentials) {
-            case .valid: (.valid(nil), Self.lifetimes.right)
-            case .wrongPassword: (.invalid("wrong password"), Self.lifetimes.wrong)
-            case .unknownUser: (.invalid("unknown user"), Self.lifetimes.wrong)
+            case .valid: (.valid(nil), Self.cacheLifetimes.right)
+            case .wrongPassword: (.invalid("wrong password"), Self.cacheLifetimes.wrong)
+            case .unknownUser: (.invalid("unknown user"), Self.cacheLifetimes.wrong)
             }
         }
     }
@@ -109,7 +109,7 @@ struct BasicAuthenticator: Authenticator {
 /// Implements `jwt`: authentication with JSON Web Tokens.
 struct JWTAuthenticator: Authenticator {
     /// Cache lifetimes: seconds for a valid token, nanoseconds for an invalid one, which may become valid soon.
-    private static let lifetimes: (good: Double, bad: UInt64) = (300, 1_000_000_000)
+    private static let cacheLifetimes: (good: Double, bad: UInt64) = (300, 1_000_000_000)
 
     let authCache: AuthResultCache
     private let keys: @Sendable () -> AuthFile<JWKSet>.Snapshot?
@@ -130,13 +130,13 @@ struct JWTAuthenticator: Authenticator {
         (self.authCache, self.oidc) = (authCache, oidc)
         switch tokens.keys {
         case .file(let path):
-            let file = try authCache.file(path) { try AuthFileValidator.keys($0, path) }
+            let file = try authCache.loadFile(path) { try AuthFileValidator.parseKeys($0, path) }
             self.keys = { file.current }
             self.onUnknownKey = {}
         case .url(let url):
-            let fetched = try authCache.keys(at: url)
+            let fetched = try authCache.remoteKeySet(at: url)
             self.keys = { fetched.current }
-            self.onUnknownKey = { fetched.noteUnknownKey() }
+            self.onUnknownKey = { fetched.scheduleEarlyRefresh() }
         }
         self.rules = JWTValidationRules(
             issuers: tokens.issuers,
@@ -148,7 +148,7 @@ struct JWTAuthenticator: Authenticator {
         // Results that depend on `openid` rules must not be shared with other authenticators.
         let own = oidc == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
         let lists = [tokens.issuers, tokens.audiences, self.claims.flatMap { [$0.name, $0.value] }, own]
-        self.rulesDigest = authCache.key(
+        self.rulesDigest = authCache.cacheKey(
             "rules",
             ["\(self.rules.leeway)"].map { Array($0.utf8) }
                 + lists.flatMap { list in [Array("\(list.count)".utf8)] + list.map { Array($0.utf8) } }
@@ -162,7 +162,9 @@ struct JWTAuthenticator: Authenticator {
                     RequestValues.cookie($0, parser: request.parser, bytes: request.bytes).map { Array($0) }
                 }
             } else {
-                self.authorizationHeader.withFirst(in: request) { $0.flatMap { VerifiedJWT.bearer(authorization: $0) } }
+                self.authorizationHeader.withFirstValue(in: request) {
+                    $0.flatMap { VerifiedJWT.bearerToken(authorization: $0) }
+                }
             }
         guard let text = sent ?? token else { return nil }
         guard let keys = self.keys() else {
@@ -172,24 +174,24 @@ struct JWTAuthenticator: Authenticator {
         }
         let (rules, claims, onUnknownKey, oidc) = (self.rules, self.claims, self.onUnknownKey, self.oidc)
         // The generation differs per file and reload, so a cached result never applies to other keys.
-        let key = self.authCache.key("token", [Array("\(keys.generation)".utf8), self.rulesDigest, text])
+        let key = self.authCache.cacheKey("token", [Array("\(keys.generation)".utf8), self.rulesDigest, text])
         return PresentedCredential(key: key, client: AuthenticatedClient()) {
             let now = Int(WallClock.seconds)
             do throws(JWTError) {
                 let token = try VerifiedJWT(text, keys: keys.content, rules: rules, now: now)
-                let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.lifetimes.good
+                let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.cacheLifetimes.good
                 if let oidc, !token.claims.satisfy(oidc) {
-                    return (.invalid("access denied: token claims do not match 'allow'"), Self.lifetimes.bad)
+                    return (.invalid("access denied: token claims do not match 'allow'"), Self.cacheLifetimes.bad)
                 }
                 var lines: [RawHeader] = claims.compactMap { claim in
                     token.claim(claim.value)?.headerValue.map { (claim.name, Array($0.utf8)) }
                 }
                 if let oidc, claims.isEmpty { lines = token.claims.headers(for: oidc) }
                 let client = AuthenticatedClient(lines, fallback: token.claim("sub")?.headerValue ?? "")
-                return (.valid(client), UInt64(min(left, Self.lifetimes.good) * 1e9))
+                return (.valid(client), UInt64(min(left, Self.cacheLifetimes.good) * 1e9))
             } catch {
                 if error == .unknownKey { onUnknownKey() }
-                return (.invalid(error.message), Self.lifetimes.bad)
+                return (.invalid(error.message), Self.cacheLifetimes.bad)
             }
         }
     }

@@ -20,7 +20,7 @@ extension ProxyServer {
         let keys = self.authCache.remoteKeySets
         guard !keys.isEmpty else { return }
         let (authCache, controlLoop, logger) = (self.authCache, self.controlLoop, self.logger)
-        let client = try? await NIOThreadPool.singleton.runIfActive { try authCache.client(on: controlLoop) }
+        let client = try? await NIOThreadPool.singleton.runIfActive { try authCache.httpClient(on: controlLoop) }
         guard let client else { return }
         await withTaskGroup(of: Void.self) { group in
             for keys in keys { group.addTask { Self.logChange(await keys.refresh(by: client), logger) } }

@@ -19,30 +19,30 @@ final class RemoteJWKS: Sendable {
     }
 
     /// The refresh interval: `long` normally, `short` while keys are missing.
-    private static let intervals = (long: Duration.seconds(300), short: Duration.seconds(10))
+    private static let refreshIntervals = (long: Duration.seconds(300), short: Duration.seconds(10))
 
     let url: String
-    private let address: HTTPURL
+    private let parsedURL: HTTPURL
     private let state = NIOLockedValueBox(State())
 
     /// Validates the URL without fetching it.
     init(_ url: String) throws(TLSFileError) {
-        guard let address = HTTPURL(url) else { throw TLSFileError(url, "is not an http or https URL") }
+        guard let parsedURL = HTTPURL(url) else { throw TLSFileError(url, "is not an http or https URL") }
         self.url = url
-        self.address = address
+        self.parsedURL = parsedURL
     }
 
     /// The keys; nil until they have been fetched once.
     var current: AuthFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.current } }
 
     /// Schedules an early refresh because a token named an unknown key.
-    func noteUnknownKey() { self.state.withLockedValue { $0.needsEarlyRefresh = true } }
+    func scheduleEarlyRefresh() { self.state.withLockedValue { $0.needsEarlyRefresh = true } }
 
     /// Fetches the keys if a refresh is due.
     func refresh(by client: HTTPClient) async -> FileChange {
         let (isDue, etag) = self.state.withLockedValue { state -> (Bool, String?) in
             let now = ContinuousClock.now
-            let interval = state.needsEarlyRefresh ? Self.intervals.short : Self.intervals.long
+            let interval = state.needsEarlyRefresh ? Self.refreshIntervals.short : Self.refreshIntervals.long
             if let lastFetch = state.lastFetch, now - lastFetch < interval { return (false, nil) }
             state.lastFetch = now
             return (true, state.etag)
@@ -51,7 +51,7 @@ final class RemoteJWKS: Sendable {
         do throws(HTTPClient.Failure) {
             let headers = etag.map { [(name: "If-None-Match", value: $0)] } ?? []
             let response = try await client.send(
-                HTTPClient.Request(self.address, headers: headers, timeout: .seconds(10))
+                HTTPClient.Request(self.parsedURL, headers: headers, timeout: .seconds(10))
             )
             return try self.apply(response)
         } catch {

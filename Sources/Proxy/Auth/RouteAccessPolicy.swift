@@ -24,7 +24,7 @@ final class RouteAccessPolicy: Sendable {
     /// Nil if the route needs no authentication.
     let authMethod: AuthMethod?
     /// The names of the identity headers sent to backends.
-    let identityNames: HeaderNameSet
+    let identityHeaderNames: HeaderNameSet
     /// The unescaped name of the query parameter that may carry a token, if any.
     let tokenParameter: [UInt8]?
     /// The CORS rules; nil where backends handle CORS themselves.
@@ -36,7 +36,7 @@ final class RouteAccessPolicy: Sendable {
     init?(_ route: Route, authCache: AuthResultCache, oidcAuthenticators: inout OIDCAuthenticatorSet?) throws {
         guard route.authentication != nil || route.cors != nil else { return nil }
         self.tokenParameter = route.authentication?.tokenParameter.map { Array($0.utf8) }
-        self.identityNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
+        self.identityHeaderNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
         self.authMethod = try route.authentication.flatMap { authentication in
             switch authentication {
             case .basicAuth(let passwords): .credential(try BasicAuthenticator(passwords, authCache: authCache))
@@ -70,9 +70,9 @@ extension CORSRules {
 
 extension LoopListener {
     /// The access rules of one of the listener's routes; nil when it has none.
-    func access(by route: RouteActions) -> RouteAccessPolicy? {
+    func accessPolicy(by route: RouteActions) -> RouteAccessPolicy? {
         let place = route.location
-        return self.settings.access.isEmpty || self.settings.access[place.group].isEmpty
-            ? nil : self.settings.access[place.group][place.index]
+        return self.settings.accessPolicies.isEmpty || self.settings.accessPolicies[place.group].isEmpty
+            ? nil : self.settings.accessPolicies[place.group][place.index]
     }
 }

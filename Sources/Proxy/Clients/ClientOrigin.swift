@@ -7,7 +7,7 @@ final class ClientOrigin: Sendable {
     let peer: RequestClient
     /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
     var isLocalCommand: Bool { self.proxyHeader.map { $0.endpoints == nil } ?? false }
-    let peerText: String
+    let peerAddressString: String
 
     /// Returns nil for a direct connection from a client.
     ///
@@ -27,6 +27,6 @@ final class ClientOrigin: Sendable {
         guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }
         self.proxyHeader = proxyHeader
         self.peer = peer
-        self.peerText = peer.addressString
+        self.peerAddressString = peer.addressString
     }
 }

@@ -6,13 +6,13 @@ import NIOCore
 /// The header names one client, so the connection is never reused for another.
 struct OutboundProxyHeader {
     /// The client's source and destination addresses, or nil if unknown.
-    let route: ProxyProtocolHeader.AddressPair?
+    let addressPair: ProxyProtocolHeader.AddressPair?
     /// The header until it is sent.
     private var header: ByteBuffer?
 
-    init(route: ProxyProtocolHeader.AddressPair?, version: ProxyProtocolHeader.Version) {
-        self.route = route
-        self.header = ByteBuffer(bytes: ProxyProtocolHeader(endpoints: route).bytes(version))
+    init(addressPair: ProxyProtocolHeader.AddressPair?, version: ProxyProtocolHeader.Version) {
+        self.addressPair = addressPair
+        self.header = ByteBuffer(bytes: ProxyProtocolHeader(endpoints: addressPair).bytes(version))
     }
 
     /// Returns the header on the first call, and nil afterwards.
@@ -32,20 +32,20 @@ struct PerClientUpstreams {
     ///
     /// A proxy sends requests of many clients over one connection. Beyond the limit the oldest entry is dropped, and the
     /// connections kept for it are closed.
-    mutating func remember(_ route: ProxyProtocolHeader.AddressPair, at pool: LoopPool) {
-        if self.entries.contains(where: { $0.pool === pool && $0.route == route }) { return }
+    mutating func register(_ addressPair: ProxyProtocolHeader.AddressPair, at pool: LoopPool) {
+        if self.entries.contains(where: { $0.pool === pool && $0.route == addressPair }) { return }
         if self.entries.count >= Self.maxEntries {
             let oldest = self.entries.removeFirst()
             oldest.pool.closeDedicated(route: oldest.route)
         }
-        self.entries.append((pool, route))
+        self.entries.append((pool, addressPair))
     }
 
     /// The client connection has ended: closes the backend connections that were kept for its clients.
     mutating func closeAll() {
         let entries = self.entries
         self.entries = []
-        for (pool, route) in entries { pool.closeDedicated(route: route) }
-        self.pinnedConnections?.end()
+        for (pool, addressPair) in entries { pool.closeDedicated(route: addressPair) }
+        self.pinnedConnections?.close()
     }
 }

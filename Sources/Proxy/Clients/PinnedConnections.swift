@@ -31,7 +31,7 @@ final class PinnedConnections {
     /// Closes the idle connections now, and the busy ones when they finish.
     ///
     /// Called when the client disconnects.
-    func end() {
+    func close() {
         self.isClosed = true
         for upstream in self.connections {
             upstream.pool.takeIdle(backend: upstream.backend) { $0 === upstream }?.close()
@@ -75,6 +75,6 @@ extension ClientConnection {
         let (previous, login) = (self.latestPinnedConnections, PinnedConnections(of: self.client.address))
         self.latestPinnedConnections = login
         login.add(upstream)
-        previous?.end()
+        previous?.close()
     }
 }

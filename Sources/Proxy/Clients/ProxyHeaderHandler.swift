@@ -21,7 +21,7 @@ final class ProxyHeaderHandler: ChannelInboundHandler, RemovableChannelHandler, 
         /// The header is invalid.
         ///
         /// The connection is closing, and further input is discarded.
-        case broken
+        case invalid
     }
 
     private let listener: LoopListener
@@ -35,7 +35,7 @@ final class ProxyHeaderHandler: ChannelInboundHandler, RemovableChannelHandler, 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         switch self.state {
         case .done: context.fireChannelRead(data)
-        case .broken: break
+        case .invalid: break
         case .waiting:
             var arrived = self.unwrapInboundIn(data)
             self.bytes.writeBuffer(&arrived)
@@ -48,8 +48,8 @@ final class ProxyHeaderHandler: ChannelInboundHandler, RemovableChannelHandler, 
         case .incomplete:
             break
         case .failed:
-            self.state = .broken
-            self.listener.metrics.reasons[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
+            self.state = .invalid
+            self.listener.metrics.errorsByReason[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
             context.close(promise: nil)
         case .complete(let header, let length):
             self.state = .done

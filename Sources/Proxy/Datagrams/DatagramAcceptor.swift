@@ -30,7 +30,7 @@ final class DatagramAcceptor: ConnectionAcceptor {
         var listeners: [DatagramListener] = []
         for (dispatcher, socket) in zip(dispatchers, sockets) {
             let begun = try await dispatcher.worker.eventLoop.submit {
-                dispatcher.worker.datagrams?.begin(
+                dispatcher.worker.datagrams?.startListener(
                     dispatcher.listener,
                     settings: settings,
                     socket: socket,

@@ -48,23 +48,23 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         self.datagrams = datagrams
         self.listener = listener
         self.replySocket = DatagramReplySocket(socket: socket, isIPv6: isIPv6) { [listener] count in
-            listener.metrics.datagrams.countDropped(count, .toClient)
+            listener.metrics.datagrams.countDropped(count, .clientSendFailed)
         }
         self.isInherited = isInherited
         self.errorLogger = errorLogger
         self.initialSettings = settings
         super.init()
         if address?.isUnspecified == true { DatagramSocket.enablePacketInfo(socket, isIPv6: isIPv6) }
-        if settings.responses == nil { DatagramSocket.enableGRO(socket) }
+        if settings.responsesPerRequest == nil { DatagramSocket.enableGRO(socket) }
         _ = datagrams.loop.watch(socket, for: self, isShared: isInherited)
     }
 
     /// The settings of the last reload.
-    var settings: UDPSessionSettings { self.listener.settings.sessions ?? self.initialSettings }
+    var settings: UDPSessionSettings { self.listener.settings.udpSessionSettings ?? self.initialSettings }
 
     /// The pool of a client's new sessions, as of the last reload; nil when no route matches.
     func pool(for client: RawSocketAddress) -> LoopPool? {
-        self.settings.pool(for: client).map { self.listener.pools[$0] }
+        self.settings.poolIndex(for: client).map { self.listener.pools[$0] }
     }
 
     var sessionCount: Int { self.sessions.count }
@@ -81,13 +81,13 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         guard case .datagrams(let slots) = batch.receiveRequests(from: self.replySocket.socket) else { return false }
         for slot in slots where !self.isClosed {
             let control = batch.controlMessages(slot)
-            let arrival = batch.received(slot, control)
+            let arrival = batch.receivedDatagrams(slot, control)
             self.listener.metrics.datagrams.requests.count(arrival)
-            let path = DatagramPath(client: batch.sender(slot), local: control.local)
+            let path = DatagramPath(client: batch.senderAddress(slot), local: control.localAddress)
             if let session = self.sessions[path] {
-                session.clientSent(slot, arrival, now: now)
+                session.forwardToBackend(slot, arrival, now: now)
             } else if let pool = self.pool(for: path.client) {
-                self.startSession(path, with: arrival, pool: pool, now: now)?.clientSent(slot, arrival, now: now)
+                self.startSession(path, with: arrival, pool: pool, now: now)?.forwardToBackend(slot, arrival, now: now)
             } else {
                 self.countDropped(arrival.count, .noRoute)
             }
@@ -111,7 +111,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         case .counted(let connection): clientSlot = connection
         case .rejected: return nil
         }
-        guard self.makeRoom(now: now) else {
+        guard self.evictIfFull(now: now) else {
             clientSlot?.release()
             self.countDropped(arrival.count, .sessionLimit)
             return nil
@@ -121,16 +121,16 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         self.sessions[path] = session
         self.unverifiedSessions.append(session)
         self.worker.exchangeCount += 1
-        self.listener.metrics.connections += 1
-        self.listener.metrics.accepted &+= 1
+        self.listener.metrics.openConnections += 1
+        self.listener.metrics.acceptedConnections &+= 1
         return session
     }
 
     /// Evicts the oldest unverified session if the limit is reached, and returns whether a new session fits.
-    private func makeRoom(now: UInt64) -> Bool {
-        guard self.sessions.count >= max(1, self.settings.limit / self.worker.loopCount) else { return true }
+    private func evictIfFull(now: UInt64) -> Bool {
+        guard self.sessions.count >= max(1, self.settings.maxSessions / self.worker.loopCount) else { return true }
         guard let oldest = self.unverifiedSessions.first else { return false }
-        oldest.end(.replaced, now: now)
+        oldest.end(.evicted, now: now)
         // A listener that is closing ends with its last session.
         return !self.isClosed
     }
@@ -163,7 +163,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         self.sessions[session.path] = nil
         session.clientSlot?.release()
         self.worker.exchangeCount -= 1
-        self.listener.metrics.connections -= 1
+        self.listener.metrics.openConnections -= 1
         self.listener.metrics.datagrams.countEnd(end)
         self.closeIfDrained()
     }
@@ -172,8 +172,8 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     ///
     /// Sessions that still get responses have a grace period, because name servers may return only a subset of the
     /// addresses.
-    func backendMoved(_ backend: SharedBackend, now: UInt64) {
-        for session in self.sessions.values where session.upstream >= 0 && session.backend?.shared === backend {
+    func backendAddressesChanged(_ backend: SharedBackend, now: UInt64) {
+        for session in self.sessions.values where session.backendSocket >= 0 && session.backend?.shared === backend {
             if let address = session.address, !backend.isResolved(at: address) {
                 session.addressExpiry = min(session.addressExpiry, now &+ Self.staleAddressGracePeriod)
             }
@@ -186,7 +186,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         guard IOError.exhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno) else {
             return false
         }
-        self.errorLogger.failed(IOError(errnoCode: failure.errno, reason: "opening a UDP session socket"))
+        self.errorLogger.logFailure(IOError(errnoCode: failure.errno, reason: "opening a UDP session socket"))
         return true
     }
 
@@ -198,7 +198,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// continue until they are idle or the drain ends.
     func drain(now: UInt64) {
         guard !self.isDraining, !self.isClosed else { return }
-        if self.worker.isDraining, self.settings.responses == nil { return }
+        if self.worker.isDraining, self.settings.responsesPerRequest == nil { return }
         if self.isInherited {
             self.datagrams.loop.unwatch(self.replySocket.socket)
         } else if !DatagramSocket.stopReceiving(self.replySocket.socket) {
@@ -236,10 +236,10 @@ extension DatagramListener {
     /// Checks whether a client may start a session, and counts its datagrams as dropped if not.
     private func admit(_ client: IPAddress?, _ arrival: ReceivedDatagrams, now: UInt64) -> LimitOutcome {
         if self.listener.rejects(client) {
-            self.countDropped(arrival.count, .turnedAway)
+            self.countDropped(arrival.count, .addressDenied)
             return .rejected(.notAccepted)
         }
-        guard let limits = self.listener.settings.arrivalLimits else { return .unlimited }
+        guard let limits = self.listener.settings.l4ClientLimits else { return .unlimited }
         let outcome = limits.admit(client, now: now)
         if case .rejected(let reason) = outcome {
             self.countDropped(arrival.count, reason == .rateLimited ? .rateLimited : .clientLimit)

@@ -19,13 +19,13 @@ extension DatagramSession {
     /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
     ///
     /// `mayRetryFailed` allows failed backends to be retried when no other is left. `send` writes to the given socket.
-    func deliver(mayRepeat: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
+    func deliver(mayRetryFailed: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
         for _ in 0...TriedIndices.capacity {
-            if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) {
+            if self.backendSocket < 0, let end = self.connectToBackend(mayRetryFailed: mayRetryFailed, now: now) {
                 return .undeliverable(end)
             }
             // An ICMP error refers to an earlier datagram; this one has not been sent.
-            let code = send(self.upstream)
+            let code = send(self.backendSocket)
             guard DatagramSocket.isUnreachable(code) else { return .sent(code) }
             self.handleUnreachable(code, now: now)
         }
@@ -41,7 +41,7 @@ extension DatagramSession {
         let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
         var delivery = Delivery.undeliverable(.noBackend)
         if mayGoOn {
-            delivery = self.deliver(mayRepeat: false, now: now) { socket in
+            delivery = self.deliver(mayRetryFailed: false, now: now) { socket in
                 Glibc.send(socket, datagram, datagram.count, flags) < 0 ? errno : 0
             }
         }
@@ -58,9 +58,9 @@ extension DatagramSession {
     private func handleUnreachable(_ code: CInt, now: UInt64) -> Bool {
         guard let backend = self.backend else { return false }
         let shared = backend.shared
-        if let address = self.address { shared.failed(at: address) }
+        if let address = self.address { shared.recordConnectFailure(at: address) }
         self.failedAddressCount += 1
-        guard self.failedAddressCount >= min(AddressFailover.addressesMax, shared.addresses.count) else {
+        guard self.failedAddressCount >= min(AddressFailover.maxAddresses, shared.addresses.count) else {
             self.releaseBackend(now: now)
             return true
         }
@@ -70,7 +70,7 @@ extension DatagramSession {
         backend.counts.retries &+= 1
         self.retries += 1
         self.releaseBackend(now: now)
-        return self.tried.insert(backend)
+        return self.triedBackends.insert(backend)
     }
 
     /// Follows pool changes from a reload, and releases the backend if it should no longer serve this session.
@@ -81,7 +81,7 @@ extension DatagramSession {
         // If a reload removed the client's route, keep the current pool.
         let pool = self.listener.pool(for: self.path.client) ?? self.pool
         if pool !== self.pool { self.move(to: pool, now: now) }
-        guard self.upstream >= 0, let backend = self.backend else { return }
+        guard self.backendSocket >= 0, let backend = self.backend else { return }
         let isSilent = self.progress.isBackendSilent(now: now)
         let isOver = backend.index.map { pool.currentSnapshot.endsSession(at: $0, isSilent: isSilent) } ?? true
         if isOver || self.isAddressStale(of: backend, isSilent: isSilent, now: now) { self.releaseBackend(now: now) }
@@ -90,7 +90,7 @@ extension DatagramSession {
     /// Moves the session to another pool, keeping the backend if that pool has it too.
     private func move(to pool: LoopPool, now: UInt64) {
         let own = self.backend?.shared
-        if self.upstream >= 0, let same = pool.backends.first(where: { $0.shared === own }) {
+        if self.backendSocket >= 0, let same = pool.backends.first(where: { $0.shared === own }) {
             self.lease?.move(to: pool, same)
             self.backend = same
         } else {
@@ -98,7 +98,7 @@ extension DatagramSession {
             self.backend = nil
         }
         self.pool = pool
-        self.tried = TriedBackends()
+        self.triedBackends = TriedBackends()
     }
 
     /// Whether the address has left DNS and is either silent or past its grace period.
@@ -113,20 +113,20 @@ extension DatagramSession {
     /// Closes the backend socket and releases the lease, if any.
     func releaseBackend(now: UInt64) {
         self.addressExpiry = .max
-        guard self.upstream >= 0 else { return }
-        self.progress.leftBackend()
-        self.listener.datagrams.loop.close(self.upstream)
-        self.upstream = -1
+        guard self.backendSocket >= 0 else { return }
+        self.progress.resetResponseTimer()
+        self.listener.datagrams.loop.close(self.backendSocket)
+        self.backendSocket = -1
         _ = self.lease.take()
     }
 
     /// Picks a backend and connects to it.
     ///
     /// Returns the reason on failure, or nil on success.
-    private func findBackend(mayRepeat: Bool, now: UInt64) -> UDPSessionEndReason? {
-        var mayRepeat = mayRepeat && !self.tried.isEmpty
+    private func connectToBackend(mayRetryFailed: Bool, now: UInt64) -> UDPSessionEndReason? {
+        var mayRetryFailed = mayRetryFailed && !self.triedBackends.isEmpty
         while true {
-            switch self.pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
+            switch self.pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now) {
             case .backend(let lease):
                 let backend = lease.backend
                 if self.backend !== backend { self.failedAddressCount = 0 }
@@ -140,14 +140,14 @@ extension DatagramSession {
                     _ = consume lease
                     if self.listener.isExhausted(by: error) { return .resourcesExhausted }
                     self.pool.recordFailure(.backendUnreachable, backend: backend)
-                    guard self.tried.insert(backend) else { return .noBackend }
+                    guard self.triedBackends.insert(backend) else { return .noBackend }
                 }
             case .full:
                 return .backendsFull
             case .none:
-                guard mayRepeat else { return .noBackend }
-                mayRepeat = false
-                self.tried = TriedBackends()
+                guard mayRetryFailed else { return .noBackend }
+                mayRetryFailed = false
+                self.triedBackends = TriedBackends()
             }
         }
     }
@@ -156,15 +156,15 @@ extension DatagramSession {
     private func connect(_ backend: LoopBackend) throws(DatagramSocket.Failure) {
         let shared = backend.shared
         var failure: DatagramSocket.Failure?
-        for address in shared.addresses.prefix(AddressFailover.addressesMax) {
+        for address in shared.addresses.prefix(AddressFailover.maxAddresses) {
             do throws(DatagramSocket.Failure) {
                 try self.connect(to: address)
-                shared.use(address)
+                shared.markAddressUsed(address)
                 backend.counts.connects &+= 1
                 backend.counts.requests &+= 1
                 return
             } catch {
-                shared.failed(at: address)
+                shared.recordConnectFailure(at: address)
                 // EADDRNOTAVAIL only says that this host has no address of that family; an error of the other family tells more.
                 if failure == nil || failure?.errno == EADDRNOTAVAIL { failure = error }
             }
@@ -180,8 +180,8 @@ extension DatagramSession {
             close(socket)
             throw failure
         }
-        if self.listener.settings.responses == nil { DatagramSocket.enableGRO(socket) }
-        self.upstream = socket
+        if self.listener.settings.responsesPerRequest == nil { DatagramSocket.enableGRO(socket) }
+        self.backendSocket = socket
         self.address = address
     }
 

@@ -21,7 +21,7 @@ final class DatagramSession: SocketSource {
     /// The current or most recent backend, or nil if none has been picked yet.
     var backend: LoopBackend?
     /// The socket connected to the backend, or -1 if there is none.
-    var upstream: CInt = -1
+    var backendSocket: CInt = -1
     /// The address that the socket is connected to; nil before the first.
     var address: SocketAddress?
     /// The number of backend addresses that have failed since the last response.
@@ -29,7 +29,7 @@ final class DatagramSession: SocketSource {
     /// Counts the session toward the backend's load while its socket is open.
     var lease: Lease?
     /// The backends that have failed since the last response.
-    var tried = TriedBackends()
+    var triedBackends = TriedBackends()
     /// The client's first datagram, buffered for failover until a response arrives.
     var retryDatagram: [UInt8]?
     /// When the session stops using an address that has left DNS, or `UInt64.max` for never.
@@ -41,7 +41,7 @@ final class DatagramSession: SocketSource {
     var clientSlot: ClientConnectionSlot?
 
     var progress: UDPSessionProgress
-    private let began: UInt64
+    private let startTime: UInt64
     private var requestBytes: UInt64 = 0
     private var responseBytes: UInt64 = 0
     private var isEnded = false
@@ -56,31 +56,31 @@ final class DatagramSession: SocketSource {
         self.path = path
         self.listener = listener
         self.pool = pool
-        self.progress = UDPSessionProgress(responses: listener.settings.responses)
-        self.began = now
+        self.progress = UDPSessionProgress(responsesPerRequest: listener.settings.responsesPerRequest)
+        self.startTime = now
     }
 
     private var batch: DatagramBatch { self.listener.datagrams.batch }
 
     /// Forwards the client datagrams in one slot of the batch.
-    func clientSent(_ slot: Int, _ arrival: ReceivedDatagrams, now: UInt64) {
+    func forwardToBackend(_ slot: Int, _ arrival: ReceivedDatagrams, now: UInt64) {
         self.revalidateBackend(now: now)
         self.progress.clientSent(arrival.count, now: now)
         if self.isUnverified, self.progress.isVerified { self.listener.markVerified(self) }
-        self.requestBytes &+= UInt64(arrival.bytes)
+        self.requestBytes &+= UInt64(arrival.byteCount)
         let batch = self.batch
-        switch self.deliver(mayRepeat: true, now: now, { batch.forward(slot, arrival, to: $0) }) {
+        switch self.deliver(mayRetryFailed: true, now: now, { batch.forward(slot, arrival, to: $0) }) {
         case .sent(let code):
-            if code != 0 { self.listener.countDropped(arrival.count, .toBackend) }
+            if code != 0 { self.listener.countDropped(arrival.count, .backendSendFailed) }
         case .undeliverable(let end):
             self.listener.countDropped(arrival.count, .noBackend)
             self.end(end, now: now)
             return
         }
-        if self.progress.responseCount == 0, self.retryDatagram == nil, arrival.bytes <= Self.maxRetryBytes,
+        if self.progress.responseCount == 0, self.retryDatagram == nil, arrival.byteCount <= Self.maxRetryBytes,
             arrival.count == 1
         {
-            self.retryDatagram = Array(batch.content(slot, arrival))
+            self.retryDatagram = Array(batch.payload(slot, arrival))
         }
         if self.progress.isComplete {
             self.end(.answered, now: now)
@@ -91,33 +91,37 @@ final class DatagramSession: SocketSource {
 
     /// Handles responses or an ICMP error from the backend.
     override func becameReady(_ events: SocketEvents, now: UInt64) {
-        guard self.upstream >= 0 else { return }
+        guard self.backendSocket >= 0 else { return }
         let limit = self.progress.outstandingResponses ?? DatagramBatch.slotCount
-        switch self.batch.receiveResponses(from: self.upstream, atMost: max(1, limit), for: self.listener.replySocket) {
-        case .datagrams(let slots): self.backendSent(slots, now: now)
+        switch self.batch.receiveResponses(
+            from: self.backendSocket,
+            atMost: max(1, limit),
+            for: self.listener.replySocket
+        ) {
+        case .datagrams(let slots): self.forwardToClient(slots, now: now)
         case .failure(let code) where DatagramSocket.isUnreachable(code): self.backendRefused(code, now: now)
-        case .failure: if events.contains(.failed) { DatagramSocket.dropError(of: self.upstream) }
+        case .failure: if events.contains(.failed) { DatagramSocket.dropError(of: self.backendSocket) }
         }
     }
 
-    private func backendSent(_ slots: Range<Int>, now: UInt64) {
+    private func forwardToClient(_ slots: Range<Int>, now: UInt64) {
         if let backend = self.backend { self.pool.recordSuccess(backend: backend) }
-        self.tried = TriedBackends()
+        self.triedBackends = TriedBackends()
         self.failedAddressCount = 0
         self.retryDatagram = nil
         let batch = self.batch
         for slot in slots {
-            let arrival = batch.received(slot, batch.controlMessages(slot))
+            let arrival = batch.receivedDatagrams(slot, batch.controlMessages(slot))
             batch.enqueueResponse(slot, arrival, to: self.path)
             self.progress.backendSent(arrival.count)
-            self.responseBytes &+= UInt64(arrival.bytes)
+            self.responseBytes &+= UInt64(arrival.byteCount)
             self.listener.countResponses(arrival)
         }
         guard self.progress.isComplete else {
             self.listener.resetIdleTimer(self, now: now)
             return
         }
-        self.pool.metrics.duration.record(nanoseconds: now &- self.began)
+        self.pool.metrics.duration.record(nanoseconds: now &- self.startTime)
         self.end(.answered, now: now)
     }
 
@@ -145,11 +149,11 @@ final class DatagramSession: SocketSource {
             listener: self.listener.listener.name,
             pool: self.pool,
             backend: self.backend?.shared,
-            end: end,
+            endReason: end,
             retries: self.retries,
             requests: (self.progress.requestCount, self.requestBytes),
             responses: (self.progress.responseCount, self.responseBytes),
-            nanoseconds: now &- self.began
+            durationNanoseconds: now &- self.startTime
         )
         var line = worker.buffers.take()
         log.write(record, &line)

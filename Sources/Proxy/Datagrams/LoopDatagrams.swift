@@ -13,7 +13,7 @@ final class LoopDatagrams {
     private var listeners: [DatagramListener] = []
     /// This loop's HTTP/3 endpoints.
     private var endpoints: [QUICEndpoint] = []
-    private(set) lazy var packets = PacketSender(on: self.loop)
+    private(set) lazy var packetSender = PacketSender(on: self.loop)
 
     /// Starts the event loop; throws `SystemFailure` when descriptors ran out.
     init() throws {
@@ -23,7 +23,7 @@ final class LoopDatagrams {
     }
 
     /// Starts receiving a listener's datagrams on this loop; the socket belongs to the listener from then on.
-    func begin(
+    func startListener(
         _ listener: LoopListener,
         settings: UDPSessionSettings,
         socket: CInt,
@@ -59,12 +59,13 @@ final class LoopDatagrams {
 
     /// The number of UDP sessions and QUIC handshakes in progress.
     var sessionCount: Int {
-        self.listeners.reduce(0) { $0 + $1.sessionCount } + self.endpoints.reduce(0) { $0 + $1.handshakes.count }
+        self.listeners.reduce(0) { $0 + $1.sessionCount }
+            + self.endpoints.reduce(0) { $0 + $1.handshakingConnections.count }
     }
 
     /// Notifies the listeners that a backend resolves to new addresses.
-    func backendMoved(_ backend: SharedBackend, now: UInt64) {
-        for listener in self.listeners { listener.backendMoved(backend, now: now) }
+    func backendAddressesChanged(_ backend: SharedBackend, now: UInt64) {
+        for listener in self.listeners { listener.backendAddressesChanged(backend, now: now) }
     }
 
     func stop(now: UInt64) {

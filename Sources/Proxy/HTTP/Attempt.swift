@@ -13,9 +13,9 @@ struct Attempt: ~Copyable {
     /// Whether bytes for the backend wait for a flush.
     var needsFlush = false
     /// Buffered response bytes that form an incomplete head or line.
-    var tail: ByteBuffer?
+    var unparsedBytes: ByteBuffer?
     /// How far an incomplete head was scanned.
-    var progress = HeadScanProgress()
+    var headScanProgress = HeadScanProgress()
 
     init(_ lease: consuming Lease) { self.lease = lease }
 
@@ -27,7 +27,7 @@ struct Attempt: ~Copyable {
     consuming func end(for client: ClientConnection, keepsConnection: Bool, now: UInt64) {
         guard let connection = self.connection else { return }
         if keepsConnection {
-            client.awaitBackend()
+            client.awaitBackendRelease()
             connection.exchangeEnded(client, self.lease, now: now)
         } else {
             connection.close()

@@ -10,8 +10,8 @@ extension ClientConnection {
     /// Pass `linger` if the client may still be sending. Only the write side is then closed at first, because closing a
     /// socket with unread data sends a reset that can destroy the response in transit.
     func closeWhenWritten(linger: Bool, now: UInt64) {
-        guard !self.isGone else { return }
-        self.closing = .writing
+        guard !self.isDisconnected else { return }
+        self.closeState = .writing
         // Buffered input is part of the request body, so parse it to find where the body ends.
         if let bytes = self.input.bytes.take(), self.lingeringInput != nil { self.discard(bytes) }
         self.setDeadline(.closing, now: now, after: self.listener.settings.idleTimeout)
@@ -27,8 +27,8 @@ extension ClientConnection {
     /// Starts the lingering close once the write side is shut down.
     func outputEnded() {
         // In a tunnel the client may still send.
-        guard self.closing == .writing else { return }
-        self.closing = .lingering
+        guard self.closeState == .writing else { return }
+        self.closeState = .lingering
         let now = self.worker.now
         self.setDeadline(.closing, now: now, after: self.lingeringInput?.timeout ?? LingeringInput.lingerTime)
         self.lingeringInput?.waitBegan(now: now)
@@ -44,7 +44,7 @@ extension ClientConnection {
             return
         }
         // Some clients read the response only after sending the whole request, so restart the timeout.
-        if self.closing == .lingering, wasBody { self.setDeadline(.closing, now: now, after: input.timeout) }
+        if self.closeState == .lingering, wasBody { self.setDeadline(.closing, now: now, after: input.timeout) }
     }
 
     /// Closes the connection immediately, even in the middle of a response.
@@ -64,7 +64,8 @@ extension ClientConnection {
 
     /// Closes the connection if it has been idle between requests for at least the given time.
     func closeIfIdle(for idleTime: UInt64, now: UInt64) {
-        guard self.exchange == nil, self.closing == .no, self.input.bytes == nil, now &- self.idleSince >= idleTime,
+        guard self.exchange == nil, self.closeState == .notClosing, self.input.bytes == nil,
+            now &- self.idleSince >= idleTime,
             self.stream == nil, self.queuedBytes == 0
         else { return }
         self.closeNow()

@@ -12,8 +12,8 @@ extension ClientConnection: ConnectionDelegate {
         connection.delegate = self
         self.identifyPeer(connection)
         if self.stream == nil {
-            self.listener.metrics.connections += 1
-            self.listener.metrics.accepted &+= 1
+            self.listener.metrics.openConnections += 1
+            self.listener.metrics.acceptedConnections &+= 1
         }
         self.worker.add(self)
         let now = self.worker.now
@@ -55,14 +55,14 @@ extension ClientConnection: ConnectionDelegate {
         self.connection = nil
         self.worker.timers.remove(self)
         self.worker.remove(self)
-        if self.stream == nil { self.listener.metrics.connections -= 1 }
-        self.exchange?.clientGone(now: self.worker.now)
+        if self.stream == nil { self.listener.metrics.openConnections -= 1 }
+        self.exchange?.clientDisconnected(now: self.worker.now)
         self.perClientUpstreams.closeAll()
     }
 
     // MARK: Calls to the connection
 
-    var isGone: Bool { self.connection == nil }
+    var isDisconnected: Bool { self.connection == nil }
 
     func send(_ bytes: ByteBuffer) {
         self.connection?.send(bytes)
@@ -90,7 +90,7 @@ extension ClientConnection: ConnectionDelegate {
 
     /// Handles a malformed request or body on an HTTP/2 or HTTP/3 stream.
     func streamFailed(_ failure: DownstreamStream.MalformedRequest) {
-        guard self.closing == .no else { return }
+        guard self.closeState == .notClosing else { return }
         self.input.bytes = nil
         if let exchange = self.exchange {
             exchange.fail(.malformedBody, now: self.worker.now)

@@ -42,14 +42,14 @@ extension ClientConnection {
     /// Starts the TLS handshake and its timeout.
     func beginHandshake(_ tls: ClientTLS, now: UInt64) {
         self.listener.beginHandshake(tls, of: self, loops: self.worker.loopCount)
-        self.setDeadline(.handshake, now: now, after: self.listener.settings.handshakes.timeout)
+        self.setDeadline(.handshake, now: now, after: self.listener.settings.handshakeLimits.timeout)
     }
 
     /// Cleans up any handshake in progress when the connection closes.
     func cancelHandshake(after error: (any Error)?) {
         guard let tls = self.tls else { return }
         if let error { self.failHandshake(HandshakeFailure(error)) }
-        self.listener.handshakes.remove(tls)
+        self.listener.handshakeQueue.remove(tls)
     }
 
     /// Starts serving requests with the protocol negotiated by ALPN.
@@ -59,8 +59,8 @@ extension ClientConnection {
             self.failHandshake(.clientCertificate)
             return
         }
-        self.listener.handshakes.remove(tls)
-        self.listener.metrics.handshakes &+= 1
+        self.listener.handshakeQueue.remove(tls)
+        self.listener.metrics.completedHandshakes &+= 1
         let now = self.worker.now
         self.idleSince = now
         self.setDeadline(.nextRequest, now: now, after: self.listener.settings.headTimeout)
@@ -69,10 +69,10 @@ extension ClientConnection {
 
     func failHandshake(_ failure: HandshakeFailure) {
         guard let tls = self.tls, !tls.isEstablished else { return }
-        if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
-        self.listener.handshakes.remove(tls)
+        if tls.isHandshaking { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
+        self.listener.handshakeQueue.remove(tls)
         // Do not parse data sent after the failed handshake as a request.
-        self.closing = .lingering
+        self.closeState = .lingering
         self.closeNow(isOrderly: false)
     }
 }

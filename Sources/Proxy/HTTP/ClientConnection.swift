@@ -25,8 +25,8 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     }
 
     /// The progress of a graceful close.
-    enum Closing {
-        case no
+    enum CloseState {
+        case notClosing
         /// The last bytes are being written.
         case writing
         /// The write side is shut down, and further input is discarded.
@@ -38,7 +38,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         /// Unprocessed bytes: an incomplete head, a body that has no backend yet, or pipelined requests.
         var bytes: ByteBuffer?
         /// How far an incomplete head was scanned.
-        var progress = HeadScanProgress()
+        var headScanProgress = HeadScanProgress()
         /// Whether processing is blocked on something other than more input, such as a backend connection.
         var isStalled = false
         /// Whether the client has half-closed the connection.
@@ -77,7 +77,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     private(set) var exchange: Exchange?
     private(set) var hasServedRequest = false
     /// Whether the next request waits for the previous backend connection to return to the pool.
-    private var awaitsBackend = false
+    private var awaitsBackendRelease = false
     /// The transport's writability, cached because querying the channel is slower.
     private(set) var isWritable = true
 
@@ -89,7 +89,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// The backend connections dedicated to this connection's clients.
     var perClientUpstreams = PerClientUpstreams()
 
-    var closing = Closing.no
+    var closeState = CloseState.notClosing
     /// Discards input after the last response; nil until then.
     var lingeringInput: LingeringInput?
     private(set) var deadlinePurpose = DeadlinePurpose.nextRequest
@@ -131,7 +131,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     /// Buffers and processes bytes from the client.
     func received(_ bytes: consuming ByteBuffer) {
-        if self.closing != .no {
+        if self.closeState != .notClosing {
             self.discard(bytes)
             return
         }
@@ -151,10 +151,10 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         guard !self.input.isProcessing else { return }
         self.input.isProcessing = true
         defer { self.input.isProcessing = false }
-        while self.closing == .no, let available = self.input.bytes?.readableBytes, available > 0 {
+        while self.closeState == .notClosing, let available = self.input.bytes?.readableBytes, available > 0 {
             guard self.exchange?.processInput() ?? self.beginRequest() else { break }
         }
-        if self.closing == .no, self.input.isClosed { self.inputClosed() }
+        if self.closeState == .notClosing, self.input.isClosed { self.inputClosed() }
     }
 
     /// Resumes processing after a stall.
@@ -167,7 +167,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     /// Forwards the buffered request body once the exchange has a backend connection.
     func backendAttached() {
-        if self.input.isStalled, self.exchange?.machine.request == .receivingBody {
+        if self.input.isStalled, self.exchange?.stateMachine.request == .receivingBody {
             self.input.isStalled = false
             self.processInput()
         }
@@ -178,7 +178,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     /// Parses a request's head and starts its exchange; false when more bytes are needed or the connection ends.
     private func beginRequest() -> Bool {
-        guard self.isWritable, !self.awaitsBackend else {
+        guard self.isWritable, !self.awaitsBackendRelease else {
             self.input.isStalled = true
             return false
         }
@@ -187,8 +187,8 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         switch bytes.withUnsafeReadableBytes({ self.parseHead($0, now: now) }) {
         case .incomplete:
             // Ignore the empty lines that some clients send after a body (RFC 9112 section 2.2).
-            if bytes.isEmptyLines {
-                self.input.progress.reset()
+            if bytes.containsOnlyEmptyLines {
+                self.input.headScanProgress.reset()
                 return false
             }
             self.input.bytes = bytes
@@ -203,7 +203,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         case .began(let length, let destination):
             bytes.moveReaderIndex(forwardBy: length)
             if bytes.readableBytes > 0 { self.input.bytes = bytes }
-            self.input.progress.reset()
+            self.input.headScanProgress.reset()
             self.exchange?.start(destination, now: now)
             return true
         }
@@ -211,7 +211,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     private func parseHead(_ raw: UnsafeRawBufferPointer, now: UInt64) -> HeadResult {
         let limits = self.listener.settings.headLimits
-        guard self.input.progress.mayBeComplete(raw, limits: limits) else { return .incomplete }
+        guard self.input.headScanProgress.mayBeComplete(raw, limits: limits) else { return .incomplete }
         switch self.worker.parser.parseRequest(raw, limits: limits) {
         case .incomplete: return .incomplete
         case .failed(let error): return .rejected(LocalResponseReason(error))
@@ -260,13 +260,13 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     }
 
     /// Delays the next request until the previous backend connection is back in the pool.
-    func awaitBackend() { self.awaitsBackend = true }
+    func awaitBackendRelease() { self.awaitsBackendRelease = true }
 
     /// Resumes requests once the previous backend connection is pooled or closed.
-    func backendReturned() {
-        guard self.awaitsBackend, !self.isGone else { return }
-        self.awaitsBackend = false
-        if self.input.isStalled, self.exchange == nil, self.closing == .no { self.processStalledInput() }
+    func backendReleased() {
+        guard self.awaitsBackendRelease, !self.isDisconnected else { return }
+        self.awaitsBackendRelease = false
+        if self.input.isStalled, self.exchange == nil, self.closeState == .notClosing { self.processStalledInput() }
     }
 
     /// Handles the client's half-close.
@@ -274,14 +274,14 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Requests already received still get responses (RFC 9112 section 9.6).
     func inputClosed() {
         self.input.isClosed = true
-        switch self.closing {
+        switch self.closeState {
         case .lingering:
             self.closeNow()
         case .writing:
             break
-        case .no:
+        case .notClosing:
             if let exchange = self.exchange {
-                exchange.clientFinished(now: self.worker.now)
+                exchange.clientHalfClosed(now: self.worker.now)
             } else if !self.input.isStalled {
                 // Whatever is left is a part of a head that will never be complete.
                 self.closeWhenWritten(linger: false, now: self.worker.now)
@@ -293,7 +293,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     /// Whether more can be read from the client: at most one read is buffered.
     private var acceptsInput: Bool {
-        if self.closing != .no { return true }
+        if self.closeState != .notClosing { return true }
         if self.input.isStalled { return false }
         // Stop reading requests from a client that does not read its responses.
         return self.exchange?.acceptsInput ?? self.isWritable
@@ -316,7 +316,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         if let exchange = self.exchange, !exchange.clientWritabilityChanged(now: self.worker.now) { return }
         guard isWritable else { return }
         self.unsentBytes = -1
-        if self.input.isStalled, self.exchange == nil, !self.awaitsBackend {
+        if self.input.isStalled, self.exchange == nil, !self.awaitsBackendRelease {
             self.processStalledInput()
         } else {
             self.resumeReading()
@@ -331,7 +331,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Sets the connection's only deadline.
     func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
         // Nothing would remove a closed connection from the timer wheel again.
-        guard !self.isGone else { return }
+        guard !self.isDisconnected else { return }
         self.deadlinePurpose = deadlinePurpose
         self.worker.timers.set(self, now: now, after: nanoseconds)
     }
@@ -348,7 +348,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
 extension ByteBuffer {
     /// Whether the buffer holds one or two empty lines and nothing else.
-    fileprivate var isEmptyLines: Bool {
+    fileprivate var containsOnlyEmptyLines: Bool {
         let bytes = self.readableBytesView
         return bytes.elementsEqual([0x0D, 0x0A]) || bytes.elementsEqual([0x0D, 0x0A, 0x0D, 0x0A])
     }

@@ -11,13 +11,13 @@ extension Exchange {
     func reject(_ reason: LocalResponseReason, _ head: ByteBuffer, now: UInt64) {
         self.method = .other
         self.requestBody = BodyReader(RequestFraming.none)
-        self.machine.requestBegan(isIdempotent: false, hasBody: true, keepAlive: false, isHTTP10: false)
+        self.stateMachine.requestBegan(isIdempotent: false, hasBody: true, keepAlive: false, isHTTP10: false)
         self.beginAccounting(now: now)
         self.pool = nil
         self.requestLine.clear()
         self.connection.resetClient()
         self.trackBansByAddress()
-        if let log = self.worker.accessLog { self.logLine = Accounting.beginLine(of: self, in: log) }
+        if let log = self.worker.accessLog { self.logLine = Accounting.beginLogLine(of: self, in: log) }
         self.addCORSHeaders(of: head)
         self.respond(reason, now: now)
     }
@@ -33,7 +33,7 @@ extension Exchange {
 
     /// Sends an error response, or aborts the client connection if the response has already started.
     func fail(_ reason: LocalResponseReason, now: UInt64) {
-        if self.machine.response == .pending, reason.status != 0 {
+        if self.stateMachine.response == .pending, reason.status != 0 {
             self.respond(reason, now: now)
         } else {
             self.abort(reason, now: now)
@@ -43,7 +43,7 @@ extension Exchange {
     /// Ends the exchange and its client's connection.
     func abort(_ reason: LocalResponseReason, now: UInt64) {
         let connection = self.connection
-        let isPartial = self.machine.response == .receivingBody
+        let isPartial = self.stateMachine.response == .receivingBody
         // Only a reset signals that a close-delimited body is truncated (RFC 9112 section 8).
         let needsReset = isPartial && self.isCloseDelimited
         if isPartial { connection.stream?.endGRPCCall(reason) }
@@ -55,7 +55,7 @@ extension Exchange {
     func cancel(_ reason: LocalResponseReason?, now: UInt64) {
         let connection = self.connection
         self.releaseBackends()
-        self.machine.aborted()
+        self.stateMachine.aborted()
         self.close(reason, now: now)
         connection.releaseExchange()
     }
@@ -64,8 +64,8 @@ extension Exchange {
     func releaseBackends() {
         if self.isWaiting { self.leaveQueue() }
         let attempt = self.attempt.take()
-        let isConnecting = self.machine.upstream == .connecting
-        self.machine.detached()
+        let isConnecting = self.stateMachine.upstream == .connecting
+        self.stateMachine.detached()
         if let attempt { attempt.abandon(isConnecting: isConnecting) }
         if self.extras != nil { Hedge.cancelEarlierAttempt(of: self) }
     }

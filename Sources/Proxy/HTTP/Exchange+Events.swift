@@ -10,7 +10,7 @@ extension Exchange {
 
     /// Opens a connection to the leased backend.
     func connect(to backend: LoopBackend, of pool: LoopPool, now: UInt64) {
-        self.machine.connecting()
+        self.stateMachine.connecting()
         // The connect timeout is tracked separately.
         self.worker.timers.clear(self.connection)
         if !pool.connect(backend: backend, for: self) {
@@ -20,7 +20,7 @@ extension Exchange {
 
     func upstreamConnected(_ upstream: UpstreamHandler) {
         guard let pool = self.pool else { return }
-        pool.backendReached()
+        pool.markReachable()
         self.attach(upstream, pool: pool, now: self.worker.now)
     }
 
@@ -52,7 +52,7 @@ extension Exchange {
 
     /// Resumes reading the request body and restarts the client's timeout.
     func upstreamBecameWritable() {
-        if self.machine.request == .receivingBody {
+        if self.stateMachine.request == .receivingBody {
             let now = self.worker.now
             self.extras?.uploadRate?.waitBegan(now: now)
             self.setDeadline(now: now)
@@ -62,15 +62,15 @@ extension Exchange {
 
     /// Flushes the response to the client at the end of a backend read.
     func responseReadComplete() {
-        if let compressed = self.extras?.compressed { compressed.backendPaused() }
+        if let compressed = self.extras?.compressedBody { compressed.backendPaused() }
         self.connection.flush()
     }
 
     /// Handles the backend's half-close, which only a tunnel survives.
-    func upstreamFinished() { Tunnel.backendFinished(in: self, now: self.worker.now) }
+    func upstreamHalfClosed() { Tunnel.backendHalfClosed(in: self, now: self.worker.now) }
 
     /// Whether more response data can be accepted from the backend.
-    var isClientWritable: Bool { self.connection.isWritable && self.extras?.compressed?.isBusy != true }
+    var isClientWritable: Bool { self.connection.isWritable && self.extras?.compressedBody?.isBusy != true }
 
     // MARK: The client's connection
 
@@ -78,7 +78,7 @@ extension Exchange {
     ///
     /// Returns false if the rest must wait or the exchange has ended.
     func processInput() -> Bool {
-        switch self.machine.request {
+        switch self.stateMachine.request {
         case .receivingBody:
             // Read only the purpose: a second reference to the buffered body would trigger copy-on-write.
             let purpose = self.extras?.suspension?.purpose
@@ -105,8 +105,8 @@ extension Exchange {
         case .awaitingBackend: break
         case .needsMore: self.setDeadline(now: now)
         case .complete:
-            self.machine.requestEnded()
-            self.noteSent(now: now)
+            self.stateMachine.requestEnded()
+            self.recordRequestSent(now: now)
             self.setDeadline(now: now)
             if self.extras != nil { Mirroring.send(self, now: now) }
             return true
@@ -117,11 +117,11 @@ extension Exchange {
 
     /// Whether more can be read from the client: at most one read is buffered.
     var acceptsInput: Bool {
-        switch self.machine.request {
+        switch self.stateMachine.request {
         case .idle, .complete:
             return self.connection.isWritable && self.connection.input.bytes == nil
         case .receivingBody, .tunnel:
-            guard case .attached = self.machine.upstream, let upstream = self.upstream else { return true }
+            guard case .attached = self.stateMachine.upstream, let upstream = self.upstream else { return true }
             return upstream.isWritable
         }
     }
@@ -132,18 +132,18 @@ extension Exchange {
     func clientWritabilityChanged(now: UInt64) -> Bool {
         guard SlowClientGuard.checkDownloadRate(self, now: now) else { return false }
         if self.connection.isWritable {
-            self.extras?.compressed?.clientResumed()
+            self.extras?.compressedBody?.clientResumed()
             if self.isClientWritable { self.upstream?.resumeReading() }
             self.extras?.earlierAttempt?.connection?.resumeReading()
-            if let file = self.extras?.file { file.sendMore(self, now: now) }
+            if let file = self.extras?.fileBody { file.sendMore(self, now: now) }
         }
         return true
     }
 
     /// Handles the client's half-close, after which it may still want the response.
-    func clientFinished(now: UInt64) {
-        switch self.machine.request {
-        case .tunnel: Tunnel.clientFinished(in: self, now: now)
+    func clientHalfClosed(now: UInt64) {
+        switch self.stateMachine.request {
+        case .tunnel: Tunnel.clientHalfClosed(in: self, now: now)
         case .complete where self.awaitsRecovery: self.respond(self.waitTimeoutReason, now: now)
         // The client may be gone, so give its place in the queue to other requests.
         case .receivingBody where self.isWaiting, .complete where self.isWaiting: self.abort(.clientGone, now: now)
@@ -153,9 +153,9 @@ extension Exchange {
         }
     }
 
-    func clientGone(now: UInt64) {
+    func clientDisconnected(now: UInt64) {
         // True only for a tunnel in which both sides have finished.
-        let isOver = self.machine.response == .complete
+        let isOver = self.stateMachine.response == .complete
         if isOver { Tunnel.closeBackend(of: self, now: now) }
         self.cancel(isOver ? nil : .clientGone, now: now)
     }
@@ -172,5 +172,5 @@ extension Exchange {
         self.connection.setDeadline(.exchange, now: now, after: ExchangeDeadline.timeout(of: self, pool))
     }
 
-    func deadlineReached(now: UInt64) { self.perform(ExchangeDeadline.reached(by: self, now: now), now: now) }
+    func deadlineReached(now: UInt64) { self.perform(ExchangeDeadline.handleExpiry(by: self, now: now), now: now) }
 }

@@ -6,14 +6,15 @@ import Routing
 /// Effective settings from the listener, route and pool, and small helpers.
 extension Exchange {
     /// Returns a view of the just-parsed request for route conditions, hash keys and limits.
-    func view(_ raw: UnsafeRawBufferPointer) -> RequestView {
+    func requestView(_ raw: UnsafeRawBufferPointer) -> RequestView {
         let connection = self.connection
         return RequestView(
             self.parser,
             raw,
             client: connection.client,
             identity: connection.clientTLS,
-            proxies: connection.client.trustedHeaders.isEmpty ? nil : connection.listener.settings.trustedProxies,
+            trustedProxies: connection.client.trustedHeaders.isEmpty
+                ? nil : connection.listener.settings.trustedProxies,
             maps: connection.listener.maps,
             identityHeaders: self.identityHeaders
         )
@@ -22,7 +23,7 @@ extension Exchange {
     /// The request's identity headers, or nil if the listener has none.
     var identityHeaders: IdentityHeaders? { self.identity.headers ?? self.connection.listener.identityHeaders }
 
-    var maxBodySize: UInt64 { self.route?.bodySizeMax ?? self.connection.listener.settings.maxBodySize }
+    var maxBodySize: UInt64 { self.route?.maxBodySize ?? self.connection.listener.settings.maxBodySize }
 
     /// The timeout between request body reads, in nanoseconds.
     var bodyTimeout: UInt64 {
@@ -38,9 +39,9 @@ extension Exchange {
         self.worker.exchangeCount += 1
         self.record.begin(now: now)
         self.backend = nil
-        self.tried = TriedBackends()
+        self.triedBackends = TriedBackends()
         self.needsNewConnection = false
-        self.coding = nil
+        self.contentCoding = nil
         self.altSvcPort = 0
     }
 
@@ -53,12 +54,12 @@ extension Exchange {
     ///
     /// It is usually unchanged, and skipping the assignment avoids reference counting.
     func usePool(_ pool: LoopPool) {
-        if self.pool !== pool { self.pool = pool.latest }
+        if self.pool !== pool { self.pool = pool.latestVersion }
     }
 
     /// Records when the request or its last byte was sent.
-    func noteSent(now: UInt64) {
-        self.record.sent = now
+    func recordRequestSent(now: UInt64) {
+        self.record.sentAt = now
         self.attempt?.sentAt = now
     }
 
@@ -71,7 +72,7 @@ extension Exchange {
     func isInFlight(at backend: SharedBackend) -> Bool { self.attempt != nil && self.backend?.shared === backend }
 
     /// Whether part of a response head has arrived.
-    var hasPartialResponse: Bool { self.attempt?.tail != nil }
+    var hasPartialResponse: Bool { self.attempt?.unparsedBytes != nil }
 
     /// Queues bytes for the client.
     func write(_ bytes: ByteBuffer) {
@@ -89,7 +90,7 @@ extension Exchange {
     func writeLast(_ bytes: ByteBuffer) {
         self.record.bytesOut &+= UInt64(bytes.readableBytes)
         // If the connection closes next, let the close flush them.
-        if self.machine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
+        if self.stateMachine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
     }
 
     func ensureExtras() -> ExchangeExtras {

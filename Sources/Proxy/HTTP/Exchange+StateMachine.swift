@@ -117,19 +117,19 @@ struct ExchangeStateMachine {
     /// Whether the connection ends after this response.
     private(set) var closeAfterResponse = false
     /// The retry rules in effect.
-    private(set) var rules = RetryRules()
+    private(set) var retryRules = RetryRules()
     /// Whether the request is idempotent, or the retry rules treat it as such.
-    private(set) var isRepeatable = false
+    private(set) var isTreatedAsIdempotent = false
     /// Whether the exchange is, or was at its end, a tunnel.
     private(set) var isTunnel = false
     private var requestsUpgrade = false
     private var isHTTP10 = false
-    private var attempts = 0
+    private var attemptCount = 0
     /// Whether a backend may have received any part of the request.
-    private var isSent = false
+    private var mayHaveReachedBackend = false
     /// Whether this request has already hit a stale keep-alive connection.
-    private var wasStale = false
-    private var interims = 0
+    private var hitStaleConnection = false
+    private var interimResponseCount = 0
     private var upstreamKeepAlive = false
 
     /// Whether an exchange is in progress.
@@ -143,22 +143,22 @@ struct ExchangeStateMachine {
         self.response = .pending
         self.isReplayable = true
         self.closeAfterResponse = !keepAlive
-        self.rules = RetryRules()
-        self.isRepeatable = isIdempotent
+        self.retryRules = RetryRules()
+        self.isTreatedAsIdempotent = isIdempotent
         self.isHTTP10 = isHTTP10
         self.isTunnel = false
         self.requestsUpgrade = false
-        self.attempts = 0
-        self.isSent = false
-        self.wasStale = false
-        self.interims = 0
+        self.attemptCount = 0
+        self.mayHaveReachedBackend = false
+        self.hitStaleConnection = false
+        self.interimResponseCount = 0
         self.upstreamKeepAlive = false
     }
 
     /// Applies the retry rules of the pool or route.
     mutating func apply(_ rules: RetryRules) {
-        self.rules = rules
-        if rules.includesNonIdempotent { self.isRepeatable = true }
+        self.retryRules = rules
+        if rules.includesNonIdempotent { self.isTreatedAsIdempotent = true }
     }
 
     /// The client requested an upgrade that will be forwarded to the backend.
@@ -179,27 +179,28 @@ struct ExchangeStateMachine {
     /// A connection to a backend is being opened.
     mutating func connecting() {
         self.upstream = .connecting
-        self.attempts += 1
+        self.attemptCount += 1
     }
 
     /// A connection is leased; `reused` when it served an exchange before.
     mutating func attached(reused: Bool) {
-        if self.upstream != .connecting { self.attempts += 1 }
+        if self.upstream != .connecting { self.attemptCount += 1 }
         self.upstream = .attached(reused: reused)
-        self.isSent = true
+        self.mayHaveReachedBackend = true
     }
 
     /// Whether the request may wait for an unreachable backend to recover.
-    var mayAwaitBackend: Bool {
-        !self.isSent && self.response == .pending && self.rules.onConnectFailure && self.rules.attemptsMax > 1
+    var mayAwaitRecovery: Bool {
+        !self.mayHaveReachedBackend && self.response == .pending && self.retryRules.onConnectFailure
+            && self.retryRules.maxAttempts > 1
     }
 
     /// The request waits for a backend to recover.
     ///
     /// Earlier attempts no longer count.
-    mutating func awaitsBackend() {
+    mutating func recoveryWaitBegan() {
         self.upstream = .queued
-        self.attempts = 0
+        self.attemptCount = 0
     }
 
     /// The exchange falls back to an earlier connection that already has the whole request.
@@ -227,26 +228,26 @@ struct ExchangeStateMachine {
     ) -> FailureAction {
         let previous = self.upstream
         self.upstream = .none
-        let mayTryAgain = self.attempts < self.rules.attemptsMax
+        let mayTryAgain = self.attemptCount < self.retryRules.maxAttempts
         switch failure {
         case .connect(let reason):
-            return mayTryAgain && self.rules.onConnectFailure ? .retryOnOtherBackend : .respond(reason)
+            return mayTryAgain && self.retryRules.onConnectFailure ? .retryOnOtherBackend : .respond(reason)
         case .closed, .reset:
-            guard self.isRepeatable, self.isReplayable else { return .respond(.connectionTerminated) }
+            guard self.isTreatedAsIdempotent, self.isReplayable else { return .respond(.connectionTerminated) }
             // A stale connection is not a backend failure, so it does not count as an attempt. Allow this only once:
             // with multiplexing, the next connection may be a reused one too.
-            if failure == .closed, previous == .attached(reused: true), !self.wasStale,
-                self.attempts < max(2, self.rules.attemptsMax)
+            if failure == .closed, previous == .attached(reused: true), !self.hitStaleConnection,
+                self.attemptCount < max(2, self.retryRules.maxAttempts)
             {
-                self.wasStale = true
-                self.isSent = false
+                self.hitStaleConnection = true
+                self.mayHaveReachedBackend = false
                 return .retryOnNewConnection
             }
-            let shouldRetry = mayTryAgain && self.rules.onReset && hasRetryBudget()
+            let shouldRetry = mayTryAgain && self.retryRules.onReset && hasRetryBudget()
             return shouldRetry ? .retryOnOtherBackend : .respond(.connectionTerminated)
         case .refused:
             guard mayTryAgain, self.isReplayable else { return .respond(.connectionTerminated) }
-            self.isSent = false
+            self.mayHaveReachedBackend = false
             return .retryOnNewConnection
         }
     }
@@ -263,7 +264,7 @@ struct ExchangeStateMachine {
     /// Whether the whole request can be resent to another backend, with no response sent to the client yet.
     var canFailOver: Bool {
         guard case .attached = self.upstream, self.request == .complete, self.response == .pending else { return false }
-        return self.isRepeatable && self.isReplayable && self.attempts < self.rules.attemptsMax
+        return self.isTreatedAsIdempotent && self.isReplayable && self.attemptCount < self.retryRules.maxAttempts
     }
 
     /// Health checks marked the backend down before it responded.
@@ -287,9 +288,9 @@ struct ExchangeStateMachine {
     {
         if status < 200 {
             if status == 101, self.requestsUpgrade { return .upgrade }
-            self.interims += 1
+            self.interimResponseCount += 1
             // An unrequested 101 is a protocol error.
-            guard status != 101, self.interims <= Self.maxInterimResponses else { return .invalid }
+            guard status != 101, self.interimResponseCount <= Self.maxInterimResponses else { return .invalid }
             self.isReplayable = false
             return self.isHTTP10 ? .dropInterim : .forwardInterim
         }
@@ -308,7 +309,7 @@ struct ExchangeStateMachine {
     }
 
     /// The backend half-closed the tunnel; the client may continue sending.
-    mutating func backendFinished() {
+    mutating func backendHalfClosed() {
         self.response = .complete
     }
 

@@ -23,7 +23,7 @@ final class Exchange {
     let parser: HeadParser
     /// The client connection, which outlives the exchange.
     unowned(unsafe) private(set) var connection: ClientConnection
-    var machine = ExchangeStateMachine()
+    var stateMachine = ExchangeStateMachine()
 
     // The request.
     var method = HTTPWire.Method.other
@@ -47,19 +47,19 @@ final class Exchange {
     var backend: LoopBackend?
     /// The current attempt, if any.
     var attempt: Attempt?
-    var tried = TriedBackends()
+    var triedBackends = TriedBackends()
     /// Whether a new connection is required, since a reused one was stale.
     var needsNewConnection = false
     private(set) var hashKey: UInt64 = 0
     /// The request's sticky session; nil in pools without sticky cookies.
-    var session: SessionAffinity?
+    var stickySession: SessionAffinity?
 
     // The response.
     var responseBody = BodyReader(RequestFraming.none)
     /// Whether closing the client connection marks the end of the response body.
     var isCloseDelimited = false
     /// The negotiated content coding, if compression is enabled.
-    var coding: ContentCoding?
+    var contentCoding: ContentCoding?
     var record = ExchangeRecord()
     var requestLine = RequestLine()
     var logLine: ByteBuffer?
@@ -75,7 +75,7 @@ final class Exchange {
     }
 
     /// Reassigns this pooled exchange to a connection.
-    func serve(_ connection: ClientConnection) { self.connection = connection }
+    func assign(_ connection: ClientConnection) { self.connection = connection }
 
     // MARK: Admit
 
@@ -87,7 +87,7 @@ final class Exchange {
         self.method = head.method
         self.isHTTP10 = head.minorVersion == 0
         self.requestBody = BodyReader(head.framing)
-        self.machine.requestBegan(
+        self.stateMachine.requestBegan(
             isIdempotent: head.method.isIdempotent,
             hasBody: !self.requestBody.isComplete,
             keepAlive: head.keepAlive,
@@ -97,8 +97,10 @@ final class Exchange {
         self.requestLine.store(head, raw)
         let (connection, listener) = (self.connection, self.connection.listener)
         if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
-        self.noteVersion(raw)
-        if let traces = listener.settings.traces { self.span = ExchangeTracing.begin(for: self, raw, by: traces) }
+        self.recordVersion(raw)
+        if let traces = listener.settings.traceSettings {
+            self.span = ExchangeTracing.begin(for: self, raw, by: traces)
+        }
         guard listener.settings.oidcAuthenticators == nil else {
             return OIDCCookies.extract(of: self, raw) { self.admitAndLog($0, at: listener, now: now) }
         }
@@ -110,8 +112,8 @@ final class Exchange {
         -> RequestDestination
     {
         let destination = self.admit(raw, now: now)
-        if let log = self.worker.accessLog, listener.isLogged {
-            self.logLine = Accounting.beginLine(of: self, raw, in: log)
+        if let log = self.worker.accessLog, listener.writesAccessLog {
+            self.logLine = Accounting.beginLogLine(of: self, raw, in: log)
         }
         return destination
     }
@@ -120,21 +122,21 @@ final class Exchange {
     private func admit(_ raw: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
         let (connection, listener) = (self.connection, self.connection.listener)
         // ACME challenges bypass all limits, or certificate issuance would fail.
-        if let response = listener.settings.challenges?.response(to: self.view(raw).path) {
+        if let response = listener.settings.acmeChallengeResponder?.response(to: self.requestView(raw).path) {
             return self.prepare(for: .response(response), raw)
         }
         if let ban = listener.settings.bans?.rejection(of: connection.client.address, now: now) {
             if ban.reason != .banned { self.trackBansByAddress() }
             return self.prepare(for: .rejection(RequestRejection(ban.reason, retryAfter: ban.retryAfter)), raw)
         }
-        var search = RoutingContext(body: self.requestBody.isComplete ? .unusable : .unread)
+        var routingContext = RoutingContext(body: self.requestBody.isComplete ? .unusable : .unread)
         if let gate = listener.settings.requestLimits {
             let verdict = self.checkLimits(gate, raw, now: now)
             if let rejection = verdict.rejection {
                 self.findRouteForRejection(raw)
                 return self.prepare(for: .rejection(rejection), raw)
             }
-            search.deferredLimits = verdict.deferredLimits
+            routingContext.deferredLimits = verdict.deferredLimits
         }
         if Admission.isMisdirected(self.parser.request.host.slice(of: raw), on: connection.stream) {
             return self.prepare(for: .rejection(RequestRejection(.misdirected)), raw)
@@ -142,25 +144,25 @@ final class Exchange {
         if listener.settings.oidcAuthenticators != nil, let step = self.handleOIDCEndpoint(raw) {
             return self.prepare(for: step, raw)
         }
-        return self.findRoute(raw, search)
+        return self.findRoute(raw, routingContext)
     }
 
     // MARK: Route
 
     /// Matches the request to a route and prepares its destination.
-    func findRoute(_ raw: UnsafeRawBufferPointer, _ search: RoutingContext) -> RequestDestination {
-        let (listener, budget) = (self.connection.listener, self.worker.scanBudget)
-        let request = self.view(raw)
-        budget.reset(used: search.cost)
-        switch RouteFinder.find(request, body: search.body, by: listener.settings.router, budget: budget) {
+    func findRoute(_ raw: UnsafeRawBufferPointer, _ routingContext: RoutingContext) -> RequestDestination {
+        let (listener, budget) = (self.connection.listener, self.worker.matchBudget)
+        let request = self.requestView(raw)
+        budget.reset(usedNanoseconds: routingContext.spentBudget)
+        switch RouteFinder.find(request, body: routingContext.body, by: listener.settings.router, budget: budget) {
         case .route(let found):
-            return self.withoutToken(found, raw) { raw, token in
-                self.prepare(for: self.destination(by: found, search, token, raw), raw)
+            return self.withTokenRemoved(found, raw) { raw, token in
+                self.prepare(for: self.destination(by: found, routingContext, token, raw), raw)
             }
         case .needsNormalization(let path):
-            var search = search
-            search.cost = budget.used
-            return EditedRequestHead.use(path, for: self, raw) { self.findRoute($0, search) }
+            var routingContext = routingContext
+            routingContext.spentBudget = budget.usedNanoseconds
+            return EditedRequestHead.withEdit(path, for: self, raw) { self.findRoute($0, routingContext) }
                 ?? self.prepare(for: self.rejectAmbiguous(request), raw)
         }
     }
@@ -170,7 +172,7 @@ final class Exchange {
     /// `token` is the value of the token query parameter, if any.
     private func destination(
         by found: RouteMatchResult,
-        _ search: RoutingContext,
+        _ routingContext: RoutingContext,
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination {
@@ -178,18 +180,19 @@ final class Exchange {
         if found.isMatch {
             listener.routeCounts.count(found.location)
             if self.span != nil { ExchangeTracing.applyRoute(self, by: found.location) }
-            if listener.identityHeaders != nil { self.hideHostScopedIdentity(raw, routeAt: found.location) }
+            if listener.identityHeaders != nil { self.stripHostIdentityHeaders(raw, routeAt: found.location) }
         }
         switch found.target {
         case .pool(let index):
-            if let rejection = self.rejection(by: search.deferredLimits, raw) { return .rejection(rejection) }
+            if let rejection = self.rejection(by: routingContext.deferredLimits, raw) { return .rejection(rejection) }
             self.usePool(listener.pools[index])
             return .pool(ForwardingOptions())
-        case .none: return self.rejection(by: search.deferredLimits, raw).map { .rejection($0) } ?? .unrouted(.noRoute)
+        case .none:
+            return self.rejection(by: routingContext.deferredLimits, raw).map { .rejection($0) } ?? .unrouted(.noRoute)
         case .actions(let index, let group):
-            return self.applyRoute(listener.settings.router.actions(index, group: group), search, token, raw)
-        case .needsBody: return BodyRouting.suspend(self, raw, search)
-        case .hasDotSegments, .ambiguous: return self.rejectAmbiguous(self.view(raw))
+            return self.applyRoute(listener.settings.router.actions(index, group: group), routingContext, token, raw)
+        case .needsBody: return BodyRouting.suspend(self, raw, routingContext)
+        case .hasDotSegments, .ambiguous: return self.rejectAmbiguous(self.requestView(raw))
         }
     }
 
@@ -219,37 +222,39 @@ final class Exchange {
     {
         let upgrade = self.parser.request.hasUpgrade ? Tunnel.requestedProtocol(of: self, raw) : nil
         if let upgrade {
-            self.ensureExtras().upgrade = upgrade
-            self.machine.upgradeRequested()
-        } else if Tunnel.isRequired(by: self) {
+            self.ensureExtras().upgradeProtocol = upgrade
+            self.stateMachine.upgradeRequested()
+        } else if Tunnel.isExtendedConnect(by: self) {
             return .rejection(RequestRejection(.notImplemented))
         }
         let maxForwards: UInt64?
         switch HopLimits.verdict(on: self.parser, raw, HopLimits.loopToken(of: self, pool)) {
         case .forwarded(let left): maxForwards = left
-        case .looping: return .rejection(RequestRejection(.proxyLoopDetected))
+        case .loopDetected: return .rejection(RequestRejection(.proxyLoopDetected))
         case .finalRecipient(let response): return .response(response)
         }
         if case .none = pool.settings.hashKey {
             self.hashKey = 0
         } else {
-            self.hashKey = pool.settings.hashKey.key(self.view(raw))
+            self.hashKey = pool.settings.hashKey.key(self.requestView(raw))
         }
-        self.session = pool.roster.sticky.map { SessionAffinity(of: self.view(raw), in: $0, of: pool) }
+        self.stickySession = pool.backendList.sticky.map {
+            SessionAffinity(of: self.requestView(raw), in: $0, of: pool)
+        }
         var forwarding = routed
-        if let proven = self.identityHeaders { forwarding.changes = self.changes(adding: proven, raw) }
+        if let proven = self.identityHeaders { forwarding.changes = self.requestChanges(adding: proven, raw) }
         forwarding.handlesExpect = self.parser.request.expectsContinue && RequestBuffering.buffersBody(of: self, pool)
         if self.parser.request.usesConnectionAuth { self.ensureExtras().usesConnectionAuth = true }
         self.requestHead = RequestWriter.write(self, raw, pool, forwarding, upgrade: upgrade, maxForwards: maxForwards)
         if self.responseRules?.compression != nil { CompressionFilter.restoreETags(of: self, raw) }
         if self.parser.request.framing == .chunked { self.expectTrailers(raw, for: pool) }
-        if let plan = RetryHandler.plan(for: self, pool) {
-            self.machine.apply(plan.rules)
-            pool.retryBudget.requestBegan(now: self.record.started)
+        if let plan = RetryHandler.policy(for: self, pool) {
+            self.stateMachine.apply(plan.rules)
+            pool.retryBudget.requestBegan(now: self.record.startedAt)
         }
         // Upgrades are not mirrored, since the mirrored tunnel would have no client.
-        if let mirror = forwarding.mirror, upgrade == nil, let copy = Mirroring.copy(of: self, raw, for: mirror) {
-            self.ensureExtras().mirror = copy
+        if let mirror = forwarding.mirror, upgrade == nil, let copy = Mirroring.makeCopy(of: self, raw, for: mirror) {
+            self.ensureExtras().mirrorCopy = copy
         }
         return .pool(forwarding)
     }
@@ -288,15 +293,15 @@ final class Exchange {
     func dispatch(to pool: LoopPool, now: UInt64) {
         let connection = self.connection
         if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
-        self.pick(from: pool, now: now)
+        self.pickBackend(from: pool, now: now)
         // The exchange may be over by now.
         if connection.exchange === self, self.extras != nil { Mirroring.send(self, now: now) }
     }
 
     /// Sends the request to a backend, or queues it, or fails with `reason` if no backend is left.
-    func pick(from pool: LoopPool, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
+    func pickBackend(from pool: LoopPool, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New requests join the back of the queue; a retry has already waited.
-        if self.tried.isEmpty, pool.hasWaiting {
+        if self.triedBackends.isEmpty, pool.hasQueuedRequests {
             if let lease = self.acquireReserved(from: pool, now: now) {
                 self.send(lease, of: pool, now: now)
             } else {
@@ -320,7 +325,8 @@ final class Exchange {
         self.attempt = Attempt(lease)
         if !self.needsNewConnection {
             let pooled =
-                pool.hasDedicatedConnections ? pool.leaseDedicated(for: self) : pool.leaseIdle(backend: backend)
+                pool.hasDedicatedConnections
+                ? pool.leaseDedicated(for: self) : pool.takeIdleConnection(backend: backend)
             if let pooled {
                 self.attach(pooled, pool: pool, now: now)
                 return
@@ -332,9 +338,9 @@ final class Exchange {
     // MARK: Response
 
     /// Handles response bytes from a backend.
-    func responseBytes(_ arrived: consuming ByteBuffer, from upstream: UpstreamHandler) {
+    func handleResponseBytes(_ arrived: consuming ByteBuffer, from upstream: UpstreamHandler) {
         var bytes = arrived
-        if self.extras != nil, !Hedge.decide(self, by: &bytes, from: upstream) { return }
+        if self.extras != nil, !Hedge.resolveRace(self, by: &bytes, from: upstream) { return }
         let (pool, now) = (upstream.pool, self.worker.now)
         switch ResponseReader.read(self, &bytes, pool: pool, now: now) {
         case .retry(let other):
@@ -348,10 +354,10 @@ final class Exchange {
             let isClean = bytes.readableBytes == 0 && !self.responseBody.isAmbiguous
             self.finish(nil, isClean: isClean, now: now)
         case .inProgress:
-            if bytes.readableBytes > 0 { self.attempt?.tail = bytes }
+            if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
             // A trickling head does not extend the response timeout.
-            if self.machine.response != .pending { self.setDeadline(now: now) }
-            if self.machine.request == .tunnel, self.connection.input.isStalled || self.connection.input.isClosed {
+            if self.stateMachine.response != .pending { self.setDeadline(now: now) }
+            if self.stateMachine.request == .tunnel, self.connection.input.isStalled || self.connection.input.isClosed {
                 self.connection.processStalledInput()
             }
         }
@@ -365,8 +371,8 @@ final class Exchange {
     func finish(_ reason: LocalResponseReason?, isClean: Bool = false, now: UInt64) {
         let connection = self.connection
         // Drain the rest of the upload so that the client can read the response.
-        if self.machine.request == .receivingBody { connection.lingeringInput = LingeringInput(restOf: self) }
-        let action = self.machine.responseEnded(unreadBytes: (connection.input.bytes?.readableBytes ?? 0) > 0)
+        if self.stateMachine.request == .receivingBody { connection.lingeringInput = LingeringInput(restOf: self) }
+        let action = self.stateMachine.responseEnded(unreadBytes: (connection.input.bytes?.readableBytes ?? 0) > 0)
         let attempt = self.attempt.take()
         self.close(reason, now: now)
         connection.releaseExchange()
@@ -381,13 +387,13 @@ final class Exchange {
         let extras = self.extras.take()
         extras?.release(on: self.worker)
         self.route = nil
-        self.session = nil
+        self.stickySession = nil
         self.releaseReplayBuffers()
         Accounting.recordMetrics(self, reason, extras?.errorDetail, now: now)
-        if self.connection.listener.isLogged { self.worker.requests.record(self, reason, now: now) }
+        if self.connection.listener.writesAccessLog { self.worker.requestRecorder.record(self, reason, now: now) }
         if let extras, reason != .banned { Accounting.applyBanRules(of: self, extras) }
         if let line = self.logLine.take() {
-            Accounting.finishLine(line, of: self, extras, reason, trace: trace, now: now)
+            Accounting.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
         }
         self.identity.reset()
     }

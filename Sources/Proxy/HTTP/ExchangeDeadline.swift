@@ -6,25 +6,25 @@ import Routing
 enum ExchangeDeadline {
     /// Returns the timeout for the current state, in nanoseconds.
     static func timeout(of exchange: Exchange, _ pool: LoopPool) -> UInt64 {
-        switch (exchange.machine.response, exchange.machine.request) {
+        switch (exchange.stateMachine.response, exchange.stateMachine.request) {
         case (.pending, .complete): RetryHandler.attemptTimeout(for: exchange, pool)
         case (.pending, _) where exchange.upstream?.isWritable != false: exchange.bodyTimeout
         // Tunnels use the tunnel timeout, unless the HTTP/2 client has half-closed its connection. Such a client sends
         // no window updates, so it gets the idle timeout below.
-        case (.tunnel, _) where exchange.connection.stream?.isConnectionFinished != true:
+        case (.tunnel, _) where exchange.connection.stream?.isConnectionHalfClosed != true:
             exchange.route?.tunnelTimeout ?? pool.settings.tunnelTimeout
         default: exchange.route?.idleTimeout ?? pool.settings.idleTimeout
         }
     }
 
     /// Returns the action for an expired timeout.
-    static func reached(by exchange: Exchange, now: UInt64) -> Failover.Step {
+    static func handleExpiry(by exchange: Exchange, now: UInt64) -> Failover.Step {
         if exchange.awaitsDisk { return .fail(.responseTimeout) }
         if exchange.isWaiting { return .fail(exchange.waitTimeoutReason) }
-        if exchange.machine.isTunnel {
+        if exchange.stateMachine.isTunnel {
             return SlowClientGuard.isStillWriting(exchange.connection, now: now) ? .wait : .finish(.tunnelIdle)
         }
-        if exchange.machine.response == .receivingBody {
+        if exchange.stateMachine.response == .receivingBody {
             if !exchange.connection.isWritable {
                 return SlowClientGuard.isStillReading(exchange.connection, now: now) ? .wait : .fail(.clientStalled)
             }
@@ -32,7 +32,7 @@ enum ExchangeDeadline {
             let isFailure = exchange.responseBody.announcedLength != nil
             return isFailure ? Failover.backendFailed(exchange, .responseStalled) : .fail(.responseStalled)
         }
-        if exchange.machine.request == .receivingBody, exchange.upstream?.isWritable != false {
+        if exchange.stateMachine.request == .receivingBody, exchange.upstream?.isWritable != false {
             return .fail(.bodyTimeout)
         }
         return RetryHandler.attemptTimedOut(exchange, now: now) ?? Failover.backendFailed(exchange, .responseTimeout)

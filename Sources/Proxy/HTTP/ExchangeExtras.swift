@@ -10,11 +10,11 @@ import Routing
 /// anything else is passed as an argument.
 final class ExchangeExtras {
     /// The route's templates rendered for this request, if it has any.
-    var rendered: RouteTemplates.Expansion?
+    var renderedTemplates: RouteTemplates.Expansion?
     /// Request data for error pages, or nil if the forwarded head is enough.
     var errorPageContext: ErrorPageContext?
-    var file: FileBody?
-    var compressed: CompressedBody?
+    var fileBody: FileBody?
+    var compressedBody: CompressedBody?
     /// The client's `If-None-Match` value, if it was rewritten for the backend; see ``CompressedETag``.
     var clientETags: [UInt8]?
     /// Set while the request is suspended before a backend is picked.
@@ -24,7 +24,7 @@ final class ExchangeExtras {
     /// Whether the request uses connection-based authentication, such as NTLM.
     var usesConnectionAuth = false
     /// The copy being built for the mirror pool.
-    var mirror: MirrorCopy?
+    var mirrorCopy: MirrorCopy?
     /// Why the request or the backend's response was rejected.
     var errorDetail: InvalidResponseError?
     /// The failed backends and their reasons, for the access log.
@@ -43,28 +43,28 @@ final class ExchangeExtras {
     var recoveryWait: Exchange.RecoveryWait?
     /// Why earlier attempts failed before the request was queued.
     var priorFailure: LocalResponseReason?
-    var slots = RequestSlots()
+    var concurrencySlots = RequestSlots()
     /// The client as identified by each `ban` rule.
     var banCandidates: [BanCandidate] = []
     /// Whether the request had an invalid password or token.
     var hasFailedLogin = false
     /// The requested upgrade protocol, in the client's spelling.
-    var upgrade: [UInt8]?
+    var upgradeProtocol: [UInt8]?
     /// The names of hop-by-hop response trailers, which are not forwarded.
-    var responseHopNames = HeaderNameSet()
+    var droppedResponseTrailers = HeaderNameSet()
     /// The names of hop-by-hop and identity trailers of the request, which are not forwarded.
-    var requestHopNames = HeaderNameSet()
+    var droppedRequestTrailers = HeaderNameSet()
 
     /// The memory charged to the event loop's buffer limit, in bytes.
     var bufferedBytes: Int {
-        (self.suspension?.bufferedBytes ?? 0) + self.bufferedBodyBytes + (self.mirror?.bufferedBytes ?? 0)
+        (self.suspension?.bufferedBytes ?? 0) + self.bufferedBodyBytes + (self.mirrorCopy?.bufferedBytes ?? 0)
     }
 
     /// Releases buffer memory, limit slots and the encoder.
     func release(on worker: Worker) {
         worker.bufferedBytes -= self.bufferedBytes
-        self.slots.releaseAll()
-        self.compressed?.end()
+        self.concurrencySlots.releaseAll()
+        self.compressedBody?.end()
     }
 
     /// Moves the body inspector out, so that appending to it does not trigger copy-on-write.

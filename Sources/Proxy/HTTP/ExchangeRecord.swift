@@ -3,11 +3,11 @@
 /// Times are monotonic nanoseconds.
 struct ExchangeRecord {
     /// When the request's head was complete.
-    var started: UInt64 = 0
+    var startedAt: UInt64 = 0
     /// When the request was sent to the backend that responded.
-    var sent: UInt64 = 0
+    var sentAt: UInt64 = 0
     /// When the first byte of the response came.
-    var responseStarted: UInt64 = 0
+    var responseStartedAt: UInt64 = 0
     /// The status that was sent to the client; 0 when none was.
     var status = 0
     /// The gRPC status, or nil for other requests.
@@ -19,14 +19,14 @@ struct ExchangeRecord {
 
     /// Returns the nanoseconds from the start of the exchange to a timestamp, or nil if that is unset.
     func elapsed(of moment: UInt64) -> UInt64? {
-        moment > 0 && moment >= self.started ? moment - self.started : nil
+        moment > 0 && moment >= self.startedAt ? moment - self.startedAt : nil
     }
 
     /// Resets the record for a new exchange.
     mutating func begin(now: UInt64) {
-        self.started = now
-        self.sent = 0
-        self.responseStarted = 0
+        self.startedAt = now
+        self.sentAt = 0
+        self.responseStartedAt = 0
         self.status = 0
         self.bytesOut = 0
         self.retries = 0

@@ -30,9 +30,9 @@ extension Exchange {
     var version: HTTPVersion { self.connection.stream?.peer.version ?? (self.isHTTP10 ? .http10 : .http11) }
 
     /// Counts the just-parsed request by version, and decides whether its response advertises HTTP/3.
-    func noteVersion(_ raw: UnsafeRawBufferPointer) {
+    func recordVersion(_ raw: UnsafeRawBufferPointer) {
         let listener = self.connection.listener
-        listener.metrics.versions[self.version.rawValue] &+= 1
+        listener.metrics.requestsByVersion[self.version.rawValue] &+= 1
         if listener.settings.http3 != nil { self.altSvcPort = AlternativeService.port(for: self, raw) }
     }
 }

@@ -10,15 +10,15 @@ final class LingeringInput {
     /// Nanoseconds the client has to read the last response and close, like nginx's `lingering_timeout`.
     static let lingerTime: UInt64 = 5_000_000_000
     /// The maximum number of bytes discarded beyond the request body.
-    private static let maxSize = 64 << 20
+    private static let maxDiscardedBytes = 64 << 20
 
     /// The rest of the request's body.
     private var body: BodyReader
     /// An incomplete line between two chunks.
-    private var tail = ByteBuffer()
+    private var partialLine = ByteBuffer()
     private var uploadRate: MinimumRateTracker?
     private let bodyTimeout: UInt64
-    private var size = 0
+    private var discardedByteCount = 0
 
     /// Creates the state for a connection with no unfinished request body.
     init() {
@@ -33,12 +33,12 @@ final class LingeringInput {
     init(_ body: BodyReader, timeout: UInt64, rate: UInt64) {
         self.body = body
         self.bodyTimeout = timeout
-        self.uploadRate = rate > 0 ? MinimumRateTracker(rate: rate, grace: timeout) : nil
+        self.uploadRate = rate > 0 ? MinimumRateTracker(rate: rate, gracePeriod: timeout) : nil
     }
 
     /// Discards the rest of a request that already has its response.
     convenience init(restOf exchange: Exchange) {
-        let rate = exchange.connection.listener.settings.minRate
+        let rate = exchange.connection.listener.settings.minTransferRate
         self.init(exchange.requestBody, timeout: exchange.bodyTimeout, rate: rate)
     }
 
@@ -54,17 +54,17 @@ final class LingeringInput {
     /// Returns false if there are too many or they arrive too slowly.
     func discard(_ arrived: ByteBuffer, now: UInt64) -> Bool {
         guard self.expectsBody else {
-            self.size += arrived.readableBytes
-            return self.size <= Self.maxSize
+            self.discardedByteCount += arrived.readableBytes
+            return self.discardedByteCount <= Self.maxDiscardedBytes
         }
-        var bytes = self.tail
+        var bytes = self.partialLine
         bytes.writeImmutableBuffer(arrived)
-        self.tail = ByteBuffer()
+        self.partialLine = ByteBuffer()
         switch self.body.read(&bytes, as: .plain, emit: { _ in }) {
         case .complete: return true
         // After a framing error, the rest is not treated as body.
         case .failed: self.body = BodyReader(RequestFraming.none)
-        case .needsMore: self.tail = bytes
+        case .needsMore: self.partialLine = bytes
         }
         self.uploadRate?.waitEnded(now: now)
         self.uploadRate?.waitBegan(now: now)
@@ -76,12 +76,12 @@ extension Exchange {
     /// Skips an unneeded body if it has fully arrived, so that the connection can be kept alive.
     func skipWholeBody() {
         let connection = self.connection
-        guard self.machine.request == .receivingBody, var bytes = connection.input.bytes else { return }
+        guard self.stateMachine.request == .receivingBody, var bytes = connection.input.bytes else { return }
         var reader = self.requestBody
         guard reader.read(&bytes, as: .plain, emit: { _ in }) == .complete, reader.payloadBytes <= self.maxBodySize
         else { return }
         self.requestBody = reader
         connection.input.bytes = bytes.readableBytes > 0 ? bytes : nil
-        self.machine.requestEnded()
+        self.stateMachine.requestEnded()
     }
 }

@@ -5,31 +5,31 @@ struct MinimumRateTracker {
     /// The minimum rate in bytes per second.
     private let rate: UInt64
     /// The initial grace period in nanoseconds.
-    private let grace: UInt64
+    private let gracePeriod: UInt64
     /// The total nanoseconds spent waiting, excluding the current wait.
-    private var waited: UInt64 = 0
+    private var waitedNanoseconds: UInt64 = 0
     /// The start of the current wait, or nil if not waiting.
-    private var since: UInt64?
+    private var waitStart: UInt64?
 
-    init(rate: UInt64, grace: UInt64) {
+    init(rate: UInt64, gracePeriod: UInt64) {
         self.rate = rate
-        self.grace = grace
+        self.gracePeriod = gracePeriod
     }
 
     /// Stops the clock when the client makes progress.
     mutating func waitEnded(now: UInt64) {
-        if let since = self.since { self.waited &+= now &- since }
-        self.since = nil
+        if let waitStart = self.waitStart { self.waitedNanoseconds &+= now &- waitStart }
+        self.waitStart = nil
     }
 
     /// Starts the clock when the exchange is blocked only on the client.
     mutating func waitBegan(now: UInt64) {
-        self.since = self.since ?? now
+        self.waitStart = self.waitStart ?? now
     }
 
     /// Whether transferring `bytes` in the time waited is below the minimum rate.
     func isTooSlow(bytes: UInt64) -> Bool {
-        guard self.waited > self.grace else { return false }
-        return Double(bytes) < Double(self.waited - self.grace) / 1e9 * Double(self.rate)
+        guard self.waitedNanoseconds > self.gracePeriod else { return false }
+        return Double(bytes) < Double(self.waitedNanoseconds - self.gracePeriod) / 1e9 * Double(self.rate)
     }
 }

@@ -6,10 +6,10 @@ import Routing
 enum SlowClientGuard {
     /// Returns false if `received`, the body size so far, is below the minimum rate.
     static func checkUploadRate(_ exchange: Exchange, _ received: UInt64, now: UInt64) -> Bool {
-        let rate = exchange.connection.listener.settings.minRate
+        let rate = exchange.connection.listener.settings.minTransferRate
         guard rate > 0 else { return true }
         let extras = exchange.ensureExtras()
-        var tracker = extras.uploadRate ?? MinimumRateTracker(rate: rate, grace: exchange.bodyTimeout)
+        var tracker = extras.uploadRate ?? MinimumRateTracker(rate: rate, gracePeriod: exchange.bodyTimeout)
         tracker.waitEnded(now: now)
         if exchange.upstream?.isWritable != false { tracker.waitBegan(now: now) }
         extras.uploadRate = tracker
@@ -21,14 +21,16 @@ enum SlowClientGuard {
     /// Aborts the connection and returns false if it is too low.
     static func checkDownloadRate(_ exchange: Exchange, now: UInt64) -> Bool {
         let connection = exchange.connection
-        let rate = connection.listener.settings.minRate
-        guard rate > 0, exchange.machine.response == .receivingBody else { return true }
+        let rate = connection.listener.settings.minTransferRate
+        guard rate > 0, exchange.stateMachine.response == .receivingBody else { return true }
         let extras = exchange.ensureExtras()
         var tracker =
-            extras.downloadRate ?? MinimumRateTracker(rate: rate, grace: connection.listener.settings.idleTimeout)
+            extras.downloadRate ?? MinimumRateTracker(rate: rate, gracePeriod: connection.listener.settings.idleTimeout)
         if connection.isWritable { tracker.waitEnded(now: now) } else { tracker.waitBegan(now: now) }
         extras.downloadRate = tracker
-        guard connection.isWritable, tracker.isTooSlow(bytes: self.readBytes(of: exchange)) else { return true }
+        guard connection.isWritable, tracker.isTooSlow(bytes: self.deliveredByteCount(of: exchange)) else {
+            return true
+        }
         exchange.abort(.clientStalled, now: now)
         return false
     }
@@ -49,7 +51,7 @@ enum SlowClientGuard {
             guard self.isFastEnough(exchange, now: now) else { return false }
         } else if left < before {
             // There is no rate tracker after the exchange, so check the progress since the last call.
-            let wanted = Double(listener.settings.minRate) * Double(listener.settings.idleTimeout) / 1e9
+            let wanted = Double(listener.settings.minTransferRate) * Double(listener.settings.idleTimeout) / 1e9
             guard Double(before - left) >= wanted else { return false }
         }
         client.setDeadline(client.deadlinePurpose, now: now, after: listener.settings.idleTimeout)
@@ -63,11 +65,11 @@ enum SlowClientGuard {
     private static func isFastEnough(_ exchange: Exchange, now: UInt64) -> Bool {
         guard var tracker = exchange.extras?.downloadRate else { return true }
         tracker.waitEnded(now: now)
-        return !tracker.isTooSlow(bytes: self.readBytes(of: exchange))
+        return !tracker.isTooSlow(bytes: self.deliveredByteCount(of: exchange))
     }
 
     /// Returns the number of response bytes that have left the output queue.
-    private static func readBytes(of exchange: Exchange) -> UInt64 {
+    private static func deliveredByteCount(of exchange: Exchange) -> UInt64 {
         UInt64(max(0, Int(clamping: exchange.record.bytesOut) - exchange.connection.queuedBytes))
     }
 }

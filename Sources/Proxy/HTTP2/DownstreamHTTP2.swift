@@ -16,7 +16,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     private static let maxDiscardedBytes = 1 << 20
 
     let peer: StreamPeer
-    private var machine = GoAwayStateMachine()
+    private var stateMachine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64
     /// The extended CONNECT streams.
@@ -25,7 +25,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     /// Whether the connection ends because of an error.
     private var hasFailed = false
     /// Set while a stream reset is queued behind data that the client has not read.
-    private var readingDeadline: HTTP2StallDeadline?
+    private var stallDeadline: HTTP2StallDeadline?
 
     /// Takes over from the ``ClientConnection`` that the connection began with.
     init(_ first: ClientConnection) {
@@ -50,11 +50,11 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     /// `first` holds any bytes already received.
     func begin(on bytes: Connection, after first: ByteBuffer?) {
         self.use(bytes)
-        self.isReady = true
+        self.canSendFrames = true
         self.worker.add(self)
-        self.listener.metrics.connections += 1
+        self.listener.metrics.openConnections += 1
         self.setDeadline(self.listener.settings.headTimeout)
-        self.flushLater()
+        self.scheduleFlush()
         if self.worker.isDraining { self.drain() }
         if let first { self.received(first) }
         bytes.read()
@@ -68,30 +68,30 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
 
     func streamBegan(_ stream: DownstreamStream) {
         if stream.requestsUpgrade { self.tunnels.append(stream) }
-        self.perform(self.machine.streamBegan())
+        self.perform(self.stateMachine.streamBegan())
         // Drain as HTTP/1.1 does; requests in flight are still served.
         if self.peer.shouldDrain { self.drain() }
     }
 
     func streamEnded(_ stream: DownstreamStream) {
         if stream.requestsUpgrade { self.tunnels.removeAll { $0 === stream } }
-        self.perform(self.machine.streamEnded())
+        self.perform(self.stateMachine.streamEnded())
     }
 
-    func drain() { self.perform(self.machine.drain()) }
+    func drain() { self.perform(self.stateMachine.drain()) }
 
     // MARK: Clients that do not read
 
     /// Starts a read deadline if the stream's RST_STREAM is stuck behind data that the client has not read.
     func streamWasReset() {
-        guard self.readingDeadline == nil, self.transport?.isWritable == false else { return }
+        guard self.stallDeadline == nil, self.transport?.isWritable == false else { return }
         let deadline = HTTP2StallDeadline(self)
-        self.readingDeadline = deadline
+        self.stallDeadline = deadline
         deadline.extend(now: self.worker.now)
     }
 
-    private func dropReadingDeadline() {
-        if let deadline = self.readingDeadline.take() { self.worker.timers.remove(deadline) }
+    private func cancelStallDeadline() {
+        if let deadline = self.stallDeadline.take() { self.worker.timers.remove(deadline) }
     }
 
     // MARK: Closing
@@ -104,18 +104,18 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
             self.setDeadline(self.listener.settings.idleTimeout)
         case .cancelIdleTimer: self.worker.timers.clear(self)
         case .sendGoAway:
-            self.session.sendGoAway(lastStream: .max)
-            self.flushLater()
+            self.session.sendGoAway(lastStreamID: .max)
+            self.scheduleFlush()
             self.setDeadline(GoAwayStateMachine.goAwayGracePeriod)
         case .sendFinalGoAway:
             self.session.rejectsNewStreams = true
-            self.session.sendGoAway(lastStream: self.session.lastStream)
-            self.flushLater()
+            self.session.sendGoAway(lastStreamID: self.session.lastStreamID)
+            self.scheduleFlush()
         case .end:
             // A slow client may still be reading the last response.
             self.setDeadline(self.listener.settings.idleTimeout)
             self.session.end(.noError)
-            self.flushLater()
+            self.scheduleFlush()
         case .close: self.closeNow()
         }
     }
@@ -130,23 +130,24 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     override func sessionEnded() {
         // Unless it was asked to end, the session has detected a protocol error or abuse by the client.
         if let abuse = self.session.abuse { self.recordAbuse(abuse) }
-        self.hasFailed = self.machine.failed() == .end || (self.session.endCode ?? .noError) != .noError
+        self.hasFailed = self.stateMachine.failed() == .end || (self.session.goAwayCode ?? .noError) != .noError
         self.setDeadline(self.hasFailed ? Self.errorLingerTimeout : self.listener.settings.idleTimeout)
         self.transport?.endOutput()
     }
 
     /// Records why the client is being disconnected, for the log.
     func recordAbuse(_ abuse: ClientAbuse) {
-        self.worker.abuses.add(abuse, by: self.peer)
+        self.worker.abuseLog.add(abuse, by: self.peer)
     }
 
     override func outputEnded() { if !self.hasFailed { self.setDeadline(Self.lingerTimeout) } }
 
-    func closeIfIdle(for quiet: UInt64, now: UInt64) {
-        guard self.machine.state == .serving, self.machine.streams == 0, now &- self.idleSince >= quiet,
+    func closeIfIdle(for idleTime: UInt64, now: UInt64) {
+        guard self.stateMachine.state == .serving, self.stateMachine.streamCount == 0,
+            now &- self.idleSince >= idleTime,
             self.transport?.queuedBytes == 0
         else { return }
-        self.perform(self.machine.refuseNewStreams())
+        self.perform(self.stateMachine.refuseNewStreams())
     }
 
     func closeNow() {
@@ -154,12 +155,12 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         self.transport?.close()
     }
 
-    override func deadlineReached(now: UInt64) { self.perform(self.machine.deadlinePassed()) }
+    override func deadlineReached(now: UInt64) { self.perform(self.stateMachine.deadlinePassed()) }
 
     // MARK: Events of the connection
 
     override func received(_ bytes: ByteBuffer) {
-        guard self.machine.state == .ending || self.session.isOver else {
+        guard self.stateMachine.state == .ending || self.session.isOver else {
             self.use(bytes)
             return
         }
@@ -168,22 +169,22 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     }
 
     override func becameWritable() {
-        self.dropReadingDeadline()
+        self.cancelStallDeadline()
         super.becameWritable()
     }
 
     override func inputEnded() {
-        self.perform(self.machine.inputClosed())
-        for tunnel in self.tunnels { tunnel.connectionFinished() }
+        self.perform(self.stateMachine.inputClosed())
+        for tunnel in self.tunnels { tunnel.connectionHalfClosed() }
         for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.inputClosed() }
     }
 
     override func connectionEnded(_ error: (any Error)?) {
         super.connectionEnded(error)
-        self.dropReadingDeadline()
+        self.cancelStallDeadline()
         self.worker.timers.remove(self)
         self.worker.remove(self)
-        self.listener.metrics.connections -= 1
+        self.listener.metrics.openConnections -= 1
         self.peer.perClientUpstreams.closeAll()
     }
 }

@@ -12,7 +12,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Whether frames may be sent.
     ///
     /// Until then they are queued.
-    final var isReady = false
+    final var canSendFrames = false
     private final let maxWriteSize: Int
     /// Whether ``sessionEnded()`` was called.
     private final var didReportEnd = false
@@ -22,8 +22,8 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// A TLS write holds two records, since the TLS library retains a buffer as large as its largest flush. A cleartext
     /// write holds a 64 KiB response with its frame headers.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
-        self.session = HTTP2Session(configuration, isSecure: isSecure, bufferPool: worker.frames.workspace)
-        self.maxWriteSize = isSecure ? TLSWriteQueue.sizeMax : 4 * (16_384 + 9) + 1_024
+        self.session = HTTP2Session(configuration, isSecure: isSecure, bufferPool: worker.http2Buffers.headerBufferPool)
+        self.maxWriteSize = isSecure ? TLSWriteQueue.maxSize : 4 * (16_384 + 9) + 1_024
         super.init(worker: worker)
     }
 
@@ -48,23 +48,23 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
         data.withUnsafeReadableBytes { self.session.receive($0, now: now) }
         self.framesArrived()
         self.session.dispatchEvents()
-        if self.session.hasOutput || self.session.isOver { self.flushLater() }
+        if self.session.hasOutput || self.session.isOver { self.scheduleFlush() }
     }
 
     final override var hasOutput: Bool { self.session.hasOutput }
 
     final override func flushSession() {
         // Frames written now are included in this flush.
-        self.isFlushDue = true
+        self.isFlushScheduled = true
         self.willFlush()
-        self.isFlushDue = false
-        while self.isReady, let bytes = self.transport, bytes.isWritable {
-            var buffer = self.worker.frames.takeBuffer(self.maxWriteSize)
+        self.isFlushScheduled = false
+        while self.canSendFrames, let bytes = self.transport, bytes.isWritable {
+            var buffer = self.worker.http2Buffers.takeBuffer(self.maxWriteSize)
             buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: self.maxWriteSize) {
-                self.session.produce(into: UnsafeMutableRawBufferPointer(rebasing: $0.prefix(self.maxWriteSize)))
+                self.session.writeOutput(into: UnsafeMutableRawBufferPointer(rebasing: $0.prefix(self.maxWriteSize)))
             }
             if buffer.readableBytes > 0 { bytes.send(buffer) }
-            self.worker.frames.recycle(buffer)
+            self.worker.http2Buffers.recycle(buffer)
             guard self.session.hasMoreOutput else { break }
         }
         self.session.dispatchEvents()
@@ -97,7 +97,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Stream flow control provides the back-pressure.
     final func readEnded() { self.transport?.read() }
 
-    func becameWritable() { self.flushLater() }
+    func becameWritable() { self.scheduleFlush() }
 
     /// Ends all streams when the transport closes.
     func connectionEnded(_ error: (any Error)?) {
@@ -108,7 +108,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
 
 /// Scratch memory shared by the HTTP/2 connections of one event loop.
 final class HTTP2SharedBuffers {
-    let workspace = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
+    let headerBufferPool = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
     /// Nil while it is in use.
     private var buffer: ByteBuffer?
 

@@ -14,17 +14,17 @@ final class HTTP2ConnectionPool {
     /// Opens a stream on the first connection with capacity, or on a new connection.
     ///
     /// - Returns: False if the backend's address is unknown.
-    func open(backend: LoopBackend, for owner: any StreamOwner) -> Bool {
-        if let connection = backend.connections.first(where: { $0.hasCapacity && $0.host == owner.host }) {
-            connection.open(for: owner)
+    func openStream(backend: LoopBackend, for owner: any StreamOwner) -> Bool {
+        if let connection = backend.http2Connections.first(where: { $0.hasCapacity && $0.host == owner.host }) {
+            connection.openStream(for: owner)
             return true
         }
-        let round = AddressFailover(
+        let failover = AddressFailover(
             backend.shared,
             timeout: self.pool.settings.connectTimeout,
             now: self.pool.worker.now
         )
-        guard let round, self.connect(round, backend: backend, for: [owner]) else { return false }
+        guard let failover, self.connect(failover, backend: backend, for: [owner]) else { return false }
         backend.counts.connects &+= 1
         return true
     }
@@ -32,14 +32,14 @@ final class HTTP2ConnectionPool {
     /// Connects to one backend address for the waiting owners.
     ///
     /// Returns false if TLS setup fails.
-    func connect(_ round: AddressFailover, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {
+    func connect(_ failover: AddressFailover, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {
         var tls: TLSConnectionState?
         if let secured = self.pool.shared.tls {
             let (endpoint, host) = (backend.shared.endpoint, waiting.first?.host)
             guard let handler = try? secured.handler(for: endpoint, host: host) else { return false }
             tls = TLSConnectionState(handler)
         }
-        self.add(backend: backend, tls: tls, for: waiting).connect(round)
+        self.add(backend: backend, tls: tls, for: waiting).connect(failover)
         return true
     }
 
@@ -48,7 +48,7 @@ final class HTTP2ConnectionPool {
         backend.usesHTTP1 = false
         let connection = self.add(backend: backend, tls: nil, for: [owner])
         connection.use(bytes)
-        connection.opened()
+        connection.markEstablished()
         bytes.read()
     }
 
@@ -59,8 +59,8 @@ final class HTTP2ConnectionPool {
     ) -> UpstreamHTTP2 {
         let host = waiting.first?.host
         let connection = UpstreamHTTP2(connectionPool: self, pool: self.pool, backend: backend, tls: tls, host: host)
-        backend.connections.append(connection)
-        for owner in waiting { connection.open(for: owner) }
+        backend.http2Connections.append(connection)
+        for owner in waiting { connection.openStream(for: owner) }
         return connection
     }
 
@@ -68,20 +68,20 @@ final class HTTP2ConnectionPool {
     func becameIdle(_ connection: UpstreamHTTP2) {
         let backend = connection.backend
         self.remove(connection)
-        backend.connections.append(connection)
-        let idle = backend.connections.filter(\.isIdle)
-        if idle.count > max(1, self.pool.settings.keepalive) { idle[0].drain() }
+        backend.http2Connections.append(connection)
+        let idle = backend.http2Connections.filter(\.isIdle)
+        if idle.count > max(1, self.pool.settings.maxIdleConnections) { idle[0].drain() }
     }
 
     /// Removes a connection that accepts no more streams.
     func remove(_ connection: UpstreamHTTP2) {
-        connection.backend.connections.removeAll { $0 === connection }
+        connection.backend.http2Connections.removeAll { $0 === connection }
     }
 
     /// Closes a backend's connections once their current streams finish.
     func drain(_ backend: LoopBackend) {
-        let connections = backend.connections
-        backend.connections = []
+        let connections = backend.http2Connections
+        backend.http2Connections = []
         for connection in connections { connection.drain() }
     }
 }

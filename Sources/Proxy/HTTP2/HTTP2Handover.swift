@@ -20,7 +20,7 @@ enum HTTP2Handover {
         )
         let count = min(bytes.readableBytes, preface.count)
         guard bytes.readableBytesView.prefix(count).elementsEqual(preface.prefix(count)) else { return false }
-        if count == preface.count { self.switchToHTTP2(client) } else { client.input.progress.reset() }
+        if count == preface.count { self.switchToHTTP2(client) } else { client.input.headScanProgress.reset() }
         return true
     }
 

@@ -16,13 +16,13 @@ struct HTTP2PingMonitor {
     private static let minPingInterval: UInt64 = 330_000_000_000
 
     /// Checks since the backend last sent anything.
-    private var silentChecks = 0
+    private var checksSinceLastData = 0
     /// The PINGs sent since the backend last sent anything other than a PING ACK.
     private var pingCount = 0
     private var lastPingTime: UInt64 = 0
 
     mutating func dataReceived(isPingAck: Bool) {
-        self.silentChecks = 0
+        self.checksSinceLastData = 0
         if !isPingAck { self.pingCount = 0 }
     }
 
@@ -31,14 +31,14 @@ struct HTTP2PingMonitor {
     /// `expectsData` is true if the backend has something to respond to.
     mutating func check(expectsData: Bool, now: UInt64) -> Action {
         guard expectsData else {
-            self.silentChecks = 0
+            self.checksSinceLastData = 0
             return .none
         }
-        self.silentChecks += 1
-        switch self.silentChecks {
+        self.checksSinceLastData += 1
+        switch self.checksSinceLastData {
         case 2:
             guard self.pingCount < Self.maxPingBurst || now &- self.lastPingTime >= Self.minPingInterval else {
-                self.silentChecks = 1
+                self.checksSinceLastData = 1
                 return .none
             }
             self.pingCount += 1

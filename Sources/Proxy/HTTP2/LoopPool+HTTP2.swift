@@ -5,7 +5,7 @@ import Multiplexing
 /// Exchanges with backends that use or may negotiate HTTP/2.
 extension LoopPool {
     /// Returns the HTTP/2 connection pool, or nil if the backend uses HTTP/1.1.
-    func connectionPool(to backend: LoopBackend) -> HTTP2ConnectionPool? { backend.usesHTTP1 ? nil : self.http2 }
+    func connectionPool(to backend: LoopBackend) -> HTTP2ConnectionPool? { backend.usesHTTP1 ? nil : self.http2Pool }
 
     /// Returns the HTTP/2 connection pool, or nil if this exchange must use HTTP/1.1.
     func connectionPool(to backend: LoopBackend, for exchange: Exchange) -> HTTP2ConnectionPool? {
@@ -19,7 +19,7 @@ extension LoopPool {
         let upstream = UpstreamHandler(pool: self, backend: backend, host: self.requestedHost(of: exchange.requestHead))
         upstream.exchange = exchange
         exchange.upstream = upstream
-        return connectionPool.open(backend: backend, for: upstream)
+        return connectionPool.openStream(backend: backend, for: upstream)
     }
 
     /// Opens a dedicated connection after the shared one negotiated HTTP/1.1 and went to another exchange.
@@ -28,7 +28,7 @@ extension LoopPool {
         upstream.exchange = nil
         exchange.upstream = nil
         if !self.connect(backend: upstream.backend, for: exchange) {
-            exchange.upstreamConnectFailed(error: HTTP2BackendError.otherProtocol)
+            exchange.upstreamConnectFailed(error: HTTP2BackendError.notNegotiated)
         }
     }
 }
@@ -52,7 +52,7 @@ extension UpstreamHandler: StreamOwner {
     }
 
     func streamFailed(_ error: any Error) {
-        if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.otherProtocol = error {
+        if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.notNegotiated = error {
             self.pool.reconnectWithHTTP1(self)
         } else {
             self.pool.connectEnded(self, .failure(error))

@@ -16,7 +16,7 @@ extension UpstreamHTTP2 {
         case .none: break
         case .ping:
             self.session.ping()
-            self.flushLater()
+            self.scheduleFlush()
         case .markUnresponsive:
             if self.transport?.isUnreachable == true {
                 self.fail(IOError(errnoCode: ETIMEDOUT, reason: "HTTP/2"))
@@ -29,11 +29,11 @@ extension UpstreamHTTP2 {
 
     /// Records activity from the backend, and returns the connection to the pool if it was unresponsive.
     func markResponsive() {
-        self.pingMonitor.dataReceived(isPingAck: self.session.pingAckCount != self.pingAcks)
-        self.pingAcks = self.session.pingAckCount
+        self.pingMonitor.dataReceived(isPingAck: self.session.pingAckCount != self.lastPingAckCount)
+        self.lastPingAckCount = self.session.pingAckCount
         self.isResponseAwaited = false
         guard self.isUnresponsive else { return }
         self.isUnresponsive = false
-        if self.acceptsStreams { self.backend.connections.append(self) }
+        if self.acceptsStreams { self.backend.http2Connections.append(self) }
     }
 }

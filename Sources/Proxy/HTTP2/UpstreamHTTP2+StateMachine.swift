@@ -26,58 +26,59 @@ struct UpstreamHTTP2StateMachine {
 
     private(set) var state = State.connecting
     /// Exchanges that have a stream or wait for one.
-    private(set) var streams = 0
+    private(set) var streamCount = 0
     /// Whether any stream has finished on this connection.
-    private(set) var isUsed = false
+    private(set) var hasServedStream = false
     private let maxStreams: Int
-    private var limit: Int
+    private var streamLimit: Int
     /// The remaining stream IDs, of which there are at most 2^30 (RFC 9113 section 5.1.1).
-    private var streamsLeft: Int
+    private var remainingStreamIDs: Int
 
     /// The HTTP/2 library's stream limit before the backend's SETTINGS arrive; it would queue any more.
-    private static let assumedLimit = 100
+    private static let initialStreamLimit = 100
 
     /// Creates the state of a new connection.
     ///
     /// `maxStreams` is the configured concurrency limit, `lastLimit` the backend's last advertised limit on any
     /// connection, and `remainingStreamIDs` the lifetime total.
-    init(maxStreams: Int, lastLimit: Int? = nil, streamsLeft: Int = 1 << 29) {
+    init(maxStreams: Int, lastLimit: Int? = nil, remainingStreamIDs: Int = 1 << 29) {
         self.maxStreams = maxStreams
-        self.limit = min(maxStreams, lastLimit ?? Self.assumedLimit, Self.assumedLimit)
-        self.streamsLeft = streamsLeft
+        self.streamLimit = min(maxStreams, lastLimit ?? Self.initialStreamLimit, Self.initialStreamLimit)
+        self.remainingStreamIDs = remainingStreamIDs
     }
 
     /// Whether another exchange may have a stream.
     var hasCapacity: Bool {
-        (self.state == .connecting || self.state == .open) && self.streams < self.limit && self.streamsLeft > 0
+        (self.state == .connecting || self.state == .open) && self.streamCount < self.streamLimit
+            && self.remainingStreamIDs > 0
     }
 
     mutating func streamBegan() {
-        self.streams += 1
-        self.streamsLeft -= 1
+        self.streamCount += 1
+        self.remainingStreamIDs -= 1
     }
 
     mutating func opened() { if self.state == .connecting { self.state = .open } }
 
     /// Applies the backend's SETTINGS_MAX_CONCURRENT_STREAMS.
-    mutating func setLimit(to count: Int) { self.limit = min(self.maxStreams, count) }
+    mutating func setLimit(to count: Int) { self.streamLimit = min(self.maxStreams, count) }
 
     /// Ends a stream.
     ///
     /// `keepsIdle` allows the connection to stay open without streams.
     mutating func streamEnded(keepsIdle: Bool) -> Action {
-        self.streams -= 1
-        self.isUsed = true
-        guard self.streams == 0, self.state != .closed else { return .none }
-        if self.state == .open, keepsIdle, self.streamsLeft > 0 { return .keep }
+        self.streamCount -= 1
+        self.hasServedStream = true
+        guard self.streamCount == 0, self.state != .closed else { return .none }
+        if self.state == .open, keepsIdle, self.remainingStreamIDs > 0 { return .keep }
         return self.drain()
     }
 
     /// Stops accepting new streams.
     mutating func drain() -> Action {
         guard self.state != .closed else { return .none }
-        self.state = self.streams == 0 ? .closed : .draining
-        return self.streams == 0 ? .close : .none
+        self.state = self.streamCount == 0 ? .closed : .draining
+        return self.streamCount == 0 ? .close : .none
     }
 
     mutating func closed() { self.state = .closed }

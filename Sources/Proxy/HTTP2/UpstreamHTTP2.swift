@@ -20,14 +20,14 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     let tls: TLSConnectionState?
     /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
-    private var machine: UpstreamHTTP2StateMachine
-    private var waiting: [any StreamOwner] = []
+    private var stateMachine: UpstreamHTTP2StateMachine
+    private var waitingOwners: [any StreamOwner] = []
     /// The state of connecting; nil once the connection is established.
-    var opening: UpstreamHandler.ConnectAttempt?
+    var connectAttempt: UpstreamHandler.ConnectAttempt?
     private var streamLimit: Int?
     var pingMonitor = HTTP2PingMonitor()
     /// The session's PING ACK count when the backend last sent data.
-    var pingAcks = 0
+    var lastPingAckCount = 0
     /// Whether the backend has sent nothing since the last exchange began.
     var isResponseAwaited = false
     /// Whether the connection was taken out of the pool because the backend is silent.
@@ -46,7 +46,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.backend = backend
         self.tls = tls
         self.host = host
-        self.machine = UpstreamHTTP2StateMachine(
+        self.stateMachine = UpstreamHTTP2StateMachine(
             maxStreams: pool.settings.concurrentStreams,
             lastLimit: backend.streamLimit
         )
@@ -54,14 +54,16 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     }
 
     /// Marks the HTTP/2 connection as established.
-    func opened() {
+    func markEstablished() {
         // A draining connection still serves the exchanges that were already waiting.
-        guard self.machine.state == .connecting || !self.waiting.isEmpty, self.transport != nil else { return }
-        self.opening = nil
-        self.machine.opened()
-        self.isReady = true
+        guard self.stateMachine.state == .connecting || !self.waitingOwners.isEmpty, self.transport != nil else {
+            return
+        }
+        self.connectAttempt = nil
+        self.stateMachine.opened()
+        self.canSendFrames = true
         self.scheduleLivenessCheck()
-        self.flushLater()
+        self.scheduleFlush()
     }
 
     private func scheduleLivenessCheck() {
@@ -71,59 +73,59 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     // MARK: Streams
 
     /// Whether another exchange may have a stream now.
-    var hasCapacity: Bool { self.machine.hasCapacity && self.transport?.isWritable != false }
+    var hasCapacity: Bool { self.stateMachine.hasCapacity && self.transport?.isWritable != false }
 
     /// Whether the connection is open and has no streams.
-    var isIdle: Bool { self.machine.state == .open && self.machine.streams == 0 }
+    var isIdle: Bool { self.stateMachine.state == .open && self.stateMachine.streamCount == 0 }
 
     /// Whether new streams may start, subject to capacity.
-    var acceptsStreams: Bool { self.machine.state == .open }
+    var acceptsStreams: Bool { self.stateMachine.state == .open }
 
-    var isClosed: Bool { self.machine.state == .closed }
+    var isClosed: Bool { self.stateMachine.state == .closed }
 
     /// Queues a stream request.
     ///
     /// The owner is never called back before this returns.
-    func open(for owner: any StreamOwner) {
-        self.machine.streamBegan()
-        self.waiting.append(owner)
+    func openStream(for owner: any StreamOwner) {
+        self.stateMachine.streamBegan()
+        self.waitingOwners.append(owner)
         self.isResponseAwaited = true
-        guard self.isReady else { return }
-        if self.machine.streams == 1 { self.scheduleLivenessCheck() }
-        self.flushLater()
+        guard self.canSendFrames else { return }
+        if self.stateMachine.streamCount == 1 { self.scheduleLivenessCheck() }
+        self.scheduleFlush()
     }
 
     /// Removes and returns the waiting owners, which the caller must notify.
-    func takeWaiting() -> [any StreamOwner] {
-        let waiting = self.waiting
-        self.waiting = []
-        return waiting
+    func takeWaitingOwners() -> [any StreamOwner] {
+        let waitingOwners = self.waitingOwners
+        self.waitingOwners = []
+        return waitingOwners
     }
 
     /// Opens streams for the waiting owners.
     override func willFlush() {
-        while self.isReady, !self.waiting.isEmpty {
-            for owner in self.takeWaiting() {
+        while self.canSendFrames, !self.waitingOwners.isEmpty {
+            for owner in self.takeWaitingOwners() {
                 guard !self.isClosed else {
                     // The connection closed before the backend saw this request, so it is safe to retry.
                     owner.streamFailed(HTTP2BackendError.refused)
                     continue
                 }
-                owner.streamOpened(UpstreamStream(connection: self), isReused: self.machine.isUsed)
+                owner.streamOpened(UpstreamStream(connection: self), isReused: self.stateMachine.hasServedStream)
             }
         }
     }
 
     func streamEnded() {
         let keepsIdle = !self.isUnresponsive && self.pool.allowsKeepAlive(backend: self.backend)
-        self.perform(self.machine.streamEnded(keepsIdle: keepsIdle))
+        self.perform(self.stateMachine.streamEnded(keepsIdle: keepsIdle))
         if self.host != nil, self.isIdle { self.connectionPool.becameIdle(self) }
     }
 
     // MARK: Closing
 
     /// Stops accepting streams, and closes once the current ones finish.
-    func drain() { self.perform(self.machine.drain()) }
+    func drain() { self.perform(self.stateMachine.drain()) }
 
     private func perform(_ action: UpstreamHTTP2StateMachine.Action) {
         switch action {
@@ -140,9 +142,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
 
     /// Handles the connect timeout, the liveness check or the idle timeout, depending on the state.
     override func deadlineReached(now: UInt64) {
-        if self.opening != nil {
+        if self.connectAttempt != nil {
             self.connectTimedOut(now: now)
-        } else if self.machine.streams > 0 {
+        } else if self.stateMachine.streamCount > 0 {
             self.checkLiveness(now: now)
         } else {
             self.drain()
@@ -164,33 +166,34 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
 
     /// Removes the connection from the pool and fails the owners waiting for a stream.
     func markClosed() {
-        self.machine.closed()
+        self.stateMachine.closed()
         self.connectionPool.remove(self)
-        let reason: any Error = self.isReady ? HTTP2BackendError.refused : self.connectionError ?? ChannelError.eof
-        for owner in self.takeWaiting() { owner.streamFailed(reason) }
+        let reason: any Error =
+            self.canSendFrames ? HTTP2BackendError.refused : self.connectionError ?? ChannelError.eof
+        for owner in self.takeWaitingOwners() { owner.streamFailed(reason) }
     }
 
     // MARK: Events of the connection
 
     override func connected() { self.transportConnected() }
 
-    override func tlsEstablished(_ agreed: String?) { self.negotiated(on: agreed) }
+    override func tlsEstablished(_ agreed: String?) { self.handleALPNResult(on: agreed) }
 
     override func inputEnded() {
         // Mark the connection closed now, so that no stream is opened on it later in this event loop iteration.
-        if self.isReady { self.markClosed() }
+        if self.canSendFrames { self.markClosed() }
         self.transport?.close()
     }
 
     override func connectionEnded(_ error: (any Error)?) {
         self.worker.timers.remove(self)
         self.connectionError = self.connectionError ?? error
-        if self.tls != nil, self.opening?.isAccepted != false {
+        if self.tls != nil, self.connectAttempt?.isTCPConnected != false {
             let (name, isSecured) = (self.backend.shared.name, self.tls?.isEstablished == true)
             self.pool.shared.tls?.connectionEnded(self.connectionError, at: name, host: self.host, isSecured: isSecured)
         }
-        if let opening = self.opening.take(), !opening.isAccepted {
-            self.connectFailed(opening.round)
+        if let connectAttempt = self.connectAttempt.take(), !connectAttempt.isTCPConnected {
+            self.connectFailed(connectAttempt.failover)
         } else {
             self.markClosed()
         }
@@ -202,10 +205,10 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.markResponsive()
         if let limit = self.session.streamLimit, limit != self.streamLimit {
             self.streamLimit = limit
-            self.machine.setLimit(to: limit)
+            self.stateMachine.setLimit(to: limit)
             self.backend.streamLimit = limit
         }
-        guard self.session.hasReceivedGoAway, self.machine.state == .open else { return }
+        guard self.session.hasReceivedGoAway, self.stateMachine.state == .open else { return }
         self.connectionPool.remove(self)
         self.drain()
     }

@@ -18,17 +18,17 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
         self.stream.delegate = self
     }
 
-    override func streamChanged(_ news: StreamEvents) {
-        if news.contains(.extendedConnectUnsupported) { self.fail(.noTunnels) }
+    override func streamChanged(_ events: StreamEvents) {
+        if events.contains(.extendedConnectUnsupported) { self.fail(.tunnelingUnsupported) }
         if !self.stream.sensitiveHeaderNames.isEmpty {
             (self.delegate as? UpstreamHandler)?.setNeverIndexedHeaders(self.stream.sensitiveHeaderNames)
         }
         // Deliver the response data received before the error.
-        super.streamChanged(news.subtracting(.closed))
-        if news.contains(.malformed), let failure = self.stream.violation {
-            self.fail(.malformed(InvalidResponseError(failure.rule.rule, header: failure.field)))
+        super.streamChanged(events.subtracting(.closed))
+        if events.contains(.malformed), let failure = self.stream.violation {
+            self.fail(.malformed(InvalidResponseError(failure.rule.message, header: failure.field)))
         }
-        if news.contains(.closed) { super.streamChanged(.closed) }
+        if events.contains(.closed) { super.streamChanged(.closed) }
     }
 
     private func fail(_ failure: HTTP2BackendError) {
@@ -38,7 +38,7 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     }
 
     /// Whether the backend has finished sending through a tunnel.
-    override var hasFinished: Bool { self.stream.isTunnel && self.stream.isMessageComplete }
+    override var hasInputEnded: Bool { self.stream.isTunnel && self.stream.isMessageComplete }
 
     override func handleInvalidOutput() { self.fail(.reset) }
 
@@ -52,7 +52,7 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
         guard self.endDeadline == nil else { return }
         self.endDeadline = self.connection.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endStreamTimeout) {
             self.stream.abandon()
-            self.connection.flushLater()
+            self.connection.scheduleFlush()
         }
     }
 

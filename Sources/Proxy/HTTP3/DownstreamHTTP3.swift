@@ -13,18 +13,22 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     let localEndpoint: ProxyProtocolHeader.AddressAndPort?
     private let endpoint: QUICEndpoint
     private let configuration: HTTP3Configuration
-    private lazy var session = HTTP3Session(self.configuration, host: self, bufferPool: self.worker.frames.workspace)
-    private let security = QUICClientTLS()
+    private lazy var session = HTTP3Session(
+        self.configuration,
+        host: self,
+        bufferPool: self.worker.http2Buffers.headerBufferPool
+    )
+    private let clientTLS = QUICClientTLS()
     /// The connection ID that the client chose for its Initial packets.
     private let initialID: ConnectionID
     private var paths: QUICClientPaths
-    private var machine = GoAwayStateMachine()
+    private var stateMachine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64 = 0
     /// The task that wakes the session, and its time.
     private var timer: (number: UInt64, time: UInt64)?
     /// The connection limit that counts this connection after its handshake.
-    private var slots: ConnectionSlots?
+    private var connectionSlots: ConnectionSlots?
     /// Why Apus aborted the handshake, if it did.
     private var failure: HandshakeFailure?
     private var isClosed = false
@@ -41,7 +45,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         self.peer = StreamPeer(
             .http3,
             listener: listener,
-            tls: self.security,
+            tls: self.clientTLS,
             trustGeneration: listener.trustGeneration,
             client: origin?.peer ?? client,
             origin: origin
@@ -86,17 +90,17 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     }
 
     private func establish(now: UInt64) {
-        let slots = self.listener.settings.slots.connections
-        self.slots = slots
-        slots.acquire()
+        let connectionSlots = self.listener.settings.concurrencyLimits.connections
+        self.connectionSlots = connectionSlots
+        connectionSlots.acquire()
         self.endpoint.handshakeEnded(self)
         self.worker.add(self)
-        self.listener.metrics.connections += 1
-        self.listener.metrics.accepted &+= 1
-        self.listener.metrics.handshakes &+= 1
+        self.listener.metrics.openConnections += 1
+        self.listener.metrics.acceptedConnections &+= 1
+        self.listener.metrics.completedHandshakes &+= 1
         self.idleSince = now
         self.setDeadline(self.listener.settings.headTimeout)
-        if let keys = self.endpoint.shared.keys { self.session.sendToken(keys: keys, date: WallClock.nanoseconds) }
+        if let keys = self.endpoint.sharedState.keys { self.session.sendToken(keys: keys, date: WallClock.nanoseconds) }
         if self.endpoint.isDraining { self.drain() }
     }
 
@@ -105,8 +109,10 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     func receive(_ datagram: UnsafeRawBufferPointer, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         self.paths.record(clientPath, current: RawSocketAddress(self.session.clientAddress))
         clientPath.path.client.withBytes { self.session.receive(datagram, from: $0, ecn: ecn, now: now) }
-        if self.slots == nil, self.session.isEstablished, self.session.state == .open { self.establish(now: now) }
-        self.flushLater()
+        if self.connectionSlots == nil, self.session.isEstablished, self.session.state == .open {
+            self.establish(now: now)
+        }
+        self.scheduleFlush()
     }
 
     override var hasOutput: Bool { self.session.hasOutput }
@@ -114,31 +120,31 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     override func flushSession() {
         guard !self.isClosed else { return }
         // Frames written now are included in this flush.
-        self.isFlushDue = true
+        self.isFlushScheduled = true
         if self.session.state == .open { self.session.readComplete() }
-        self.isFlushDue = false
-        let hasMore = self.session.produce(into: self, now: self.worker.now)
+        self.isFlushScheduled = false
+        let hasMore = self.session.writeOutput(into: self, now: self.worker.now)
         guard self.session.state == .open else { return self.end() }
         self.session.dispatchEvents()
         if hasMore { self.worker.continueSoon(self) } else { self.setTimer() }
     }
 
-    override func becameReady(_ events: SocketEvents, now: UInt64) { self.flushLater() }
+    override func becameReady(_ events: SocketEvents, now: UInt64) { self.scheduleFlush() }
 
     /// Only moves the timer earlier, since a spurious wakeup is cheaper than rescheduling for each packet.
     private func setTimer() {
         let time = self.session.nextDeadline
         guard !self.isClosed, time < self.timer?.time ?? .max else { return }
         self.cancelTimer()
-        let number = self.worker.sockets.setTimer(at: time) {
+        let number = self.worker.socketLoop.setTimer(at: time) {
             self.timer = nil
             self.session.handleTimeout(now: self.worker.now)
-            self.flushLater()
+            self.scheduleFlush()
         }
         self.timer = (number, time)
     }
 
-    private func cancelTimer() { if let timer = self.timer.take() { self.worker.sockets.cancelTimer(timer.number) } }
+    private func cancelTimer() { if let timer = self.timer.take() { self.worker.socketLoop.cancelTimer(timer.number) } }
 
     // MARK: Streams
 
@@ -147,14 +153,14 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     }
 
     func streamBegan(_ stream: DownstreamStream) {
-        self.perform(self.machine.streamBegan())
-        if self.machine.streams == 1 { self.session.keepAlive(true) }
+        self.perform(self.stateMachine.streamBegan())
+        if self.stateMachine.streamCount == 1 { self.session.setKeepAlive(true) }
         if self.peer.shouldDrain { self.drain() }
     }
 
     func streamEnded(_ stream: DownstreamStream) {
-        self.perform(self.machine.streamEnded())
-        if self.machine.streams == 0 { self.session.keepAlive(false) }
+        self.perform(self.stateMachine.streamEnded())
+        if self.stateMachine.streamCount == 0 { self.session.setKeepAlive(false) }
     }
 
     /// Does nothing, since QUIC resets are not blocked by other streams' data.
@@ -162,11 +168,12 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
 
     // MARK: Closing
 
-    func drain() { if self.slots != nil { self.perform(self.machine.drain()) } }
+    func drain() { if self.connectionSlots != nil { self.perform(self.stateMachine.drain()) } }
 
-    func closeIfIdle(for quiet: UInt64, now: UInt64) {
-        guard self.machine.state == .serving, self.machine.streams == 0, now &- self.idleSince >= quiet else { return }
-        self.perform(self.machine.refuseNewStreams())
+    func closeIfIdle(for idleTime: UInt64, now: UInt64) {
+        guard self.stateMachine.state == .serving, self.stateMachine.streamCount == 0, now &- self.idleSince >= idleTime
+        else { return }
+        self.perform(self.stateMachine.refuseNewStreams())
     }
 
     func closeNow() {
@@ -174,7 +181,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         self.flushSession()
     }
 
-    override func deadlineReached(now: UInt64) { self.perform(self.machine.deadlinePassed()) }
+    override func deadlineReached(now: UInt64) { self.perform(self.stateMachine.deadlinePassed()) }
 
     private func perform(_ action: GoAwayStateMachine.Action) {
         switch action {
@@ -192,7 +199,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         // Streams end only once their responses are acknowledged, so no data is in flight.
         case .end, .close: self.session.end(.noError)
         }
-        self.flushLater()
+        self.scheduleFlush()
     }
 
     private func setDeadline(_ nanoseconds: UInt64) {
@@ -206,16 +213,16 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     private func end() {
         guard !self.isClosed else { return }
         self.isClosed = true
-        self.worker.sockets.retainForIteration(self)
+        self.worker.socketLoop.retainForIteration(self)
         self.session.connectionEnded()
         self.cancelTimer()
         self.worker.timers.remove(self)
-        for id in self.session.ids + [self.initialID] { self.endpoint.retire(id) }
-        if let abuse = self.session.abuse { self.worker.abuses.add(abuse, by: self.peer) }
-        if let slots = self.slots {
-            slots.release()
+        for id in self.session.connectionIDs + [self.initialID] { self.endpoint.retire(id) }
+        if let abuse = self.session.abuse { self.worker.abuseLog.add(abuse, by: self.peer) }
+        if let connectionSlots = self.connectionSlots {
+            connectionSlots.release()
             self.worker.remove(self)
-            self.listener.metrics.connections -= 1
+            self.listener.metrics.openConnections -= 1
             self.peer.perClientUpstreams.closeAll()
         } else {
             self.endpoint.handshakeEnded(self)
@@ -240,14 +247,14 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
 
 extension DownstreamHTTP3: QUICSessionDelegate {
     func issueID() -> (id: ConnectionID, key: QUICKeys.Key)? {
-        guard let key = self.endpoint.shared.keys?.current else { return nil }
+        guard let key = self.endpoint.sharedState.keys?.current else { return nil }
         return (self.endpoint.issueID(for: self, key: key), key)
     }
 
     func retire(_ id: ConnectionID) { self.endpoint.retire(id) }
 
     func identity(for name: String?) -> QUICIdentity? {
-        let identity = self.listener.settings.tls.flatMap { self.endpoint.identities.identity(for: name, of: $0) }
+        let identity = self.listener.settings.tls.flatMap { self.endpoint.certificateCache.identity(for: name, of: $0) }
         if identity == nil { self.failure = .unknownName }
         return identity
     }
@@ -256,13 +263,13 @@ extension DownstreamHTTP3: QUICSessionDelegate {
         guard let tls = self.listener.settings.tls else { return false }
         self.failure =
             self.endpoint.hasCapacity
-            ? self.security.establish(name: name, certificates: certificates, by: tls) : .limit
+            ? self.clientTLS.establish(name: name, certificates: certificates, by: tls) : .limit
         return self.failure == nil
     }
 }
 
 extension DownstreamHTTP3: PacketSink {
-    var packetBuffer: UnsafeMutableRawPointer { self.worker.packets.buffer }
+    var packetBuffer: UnsafeMutableRawPointer { self.worker.packetSender.buffer }
 
     func send(_ count: Int, to address: UnsafeRawBufferPointer, ecn: UInt8) {
         if let clientPath = self.paths.path(to: RawSocketAddress(address)) {

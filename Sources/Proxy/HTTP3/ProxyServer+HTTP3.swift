@@ -15,7 +15,7 @@ extension ProxyServer {
         guard listener.http3 else { return [] }
         do {
             guard isInherited else { return [try QUICSockets.open(address, count: self.workers.count)] }
-            if let sockets = self.inheritedQUIC[listener.socket ?? ""] { return sockets }
+            if let sockets = self.inheritedQUICSockets[listener.socket ?? ""] { return sockets }
             throw ListeningSocket.Failure(
                 address: "socket \(listener.socket ?? "")",
                 call:
@@ -32,13 +32,13 @@ extension ProxyServer {
     {
         var acceptors: [QUICAcceptor] = []
         for sockets in ports {
-            let accepting = self.cluster.accepting
+            let accepting = self.cluster.acceptState
             acceptors.append(
                 await QUICAcceptor.start(
                     sockets,
                     dispatchers: dispatchers,
                     shared: self.quic,
-                    accepting: accepting,
+                    acceptState: accepting,
                     logger: self.logger
                 )
             )
@@ -58,7 +58,7 @@ extension ProxyServer {
             let started = await self.startQUIC(ports, of: open.name, dispatchers: open.dispatchers)
             let ended = self.state.withLockedValue { state in
                 state.listeners[index].quic += started
-                guard state.isClosing || !open.configured.http3 else { return [] as [QUICAcceptor] }
+                guard state.isClosing || !open.configuration.http3 else { return [] as [QUICAcceptor] }
                 defer { state.listeners[index].quic = [] }
                 return state.listeners[index].quic
             }

@@ -7,7 +7,7 @@ struct QUICClientPath {
     struct Relay {
         /// The relay's HTTP/3 address and port.
         let address: SocketAddress
-        let slot: Int
+        let socketSlot: Int
     }
 
     /// The addresses as seen by the receiving host.

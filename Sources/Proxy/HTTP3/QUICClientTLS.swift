@@ -32,20 +32,22 @@ final class QUICClientTLS: ClientTLSInfo {
 /// A listener's certificates in the format of the QUIC TLS library, converted on demand per event loop.
 struct QUICCertificateCache {
     /// Identifies the certificate set that the cache was built from.
-    private var source: AnyObject?
+    private var sourceContext: AnyObject?
     /// Keyed by the certificate's index in the listener.
-    private var cache: [Int: QUICIdentity] = [:]
+    private var identitiesByIndex: [Int: QUICIdentity] = [:]
 
     /// Returns the certificate for an SNI name, or nil if the name is rejected.
     mutating func identity(for name: String?, of tls: ListenerTLS) -> QUICIdentity? {
         let snapshot = tls.snapshot
         guard !snapshot.rejects(name) else { return nil }
-        if self.source !== snapshot.context { (self.source, self.cache) = (snapshot.context, [:]) }
-        let index = snapshot.selector?.certificateIndex(forName: name) ?? 0
-        if self.cache[index] == nil {
-            let (chain, key) = snapshot.encodedIdentity(at: index)
-            self.cache[index] = QUICIdentity(chain: chain, key: key)
+        if self.sourceContext !== snapshot.context {
+            (self.sourceContext, self.identitiesByIndex) = (snapshot.context, [:])
         }
-        return self.cache[index]
+        let index = snapshot.selector?.certificateIndex(forName: name) ?? 0
+        if self.identitiesByIndex[index] == nil {
+            let (chain, key) = snapshot.encodedIdentity(at: index)
+            self.identitiesByIndex[index] = QUICIdentity(chain: chain, key: key)
+        }
+        return self.identitiesByIndex[index]
     }
 }

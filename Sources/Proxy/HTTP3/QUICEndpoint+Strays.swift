@@ -9,34 +9,42 @@ extension QUICEndpoint {
     /// The Ethernet MTU.
     private static let maxForwardedSize = 1_500
 
-    func handleStray(_ packet: QUICPacket, id: ConnectionID, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
-        guard let kind = id.kind, let keys = self.shared.keys else { return self.count(.dropped) }
+    func handleUnknownConnection(
+        _ packet: QUICPacket,
+        id: ConnectionID,
+        by clientPath: QUICClientPath,
+        ecn: UInt8,
+        now: UInt64
+    ) {
+        guard let kind = id.kind, let keys = self.sharedState.keys else { return self.countPacket(.dropped) }
         guard kind == .client else {
             // Never unwrap a packet that was itself relayed, so that packets cannot loop between hosts.
             guard clientPath.relay == nil, let relayed = RelayedPacket(packet.datagram, keys: keys) else {
-                return self.count(.dropped)
+                return self.countPacket(.dropped)
             }
-            return self.unwrap(relayed, kind, from: clientPath.path.client, now: now)
+            return self.handleRelayedPacket(relayed, kind, from: clientPath.path.client, now: now)
         }
         // Every node can compute a stateless reset token. If one did so for a live connection, an attacker could kill
         // that connection by replaying one of its packets to the node (RFC 9000 section 21.11).
         for key in keys.all {
             let home = key.socketGroup(of: id)
-            switch home == self.home ? nil : self.shared.status(of: home.owner) {
-            case nil where home == self.home && (id.slot == self.slot || self.sockets.isFree(id.slot)), .gone:
+            switch home == self.socketGroupID ? nil : self.sharedState.status(of: home.owner) {
+            case nil
+            where home == self.socketGroupID && (id.socketSlot == self.socketSlot || self.sockets.isFree(id.socketSlot))
+            , .gone:
                 return self.sendStateless(.reset, by: clientPath, now: now) {
                     packet.writeStatelessReset(to: $0, key: key)
                 }
             case .alive(var address) where clientPath.relay == nil && packet.datagram.count <= Self.maxForwardedSize:
-                guard self.forwardLimit.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
+                guard self.forwardLimit.allow(at: .nanoseconds(now)) else { return self.countPacket(.rateLimited) }
                 address.port = Int(home.port)
-                self.count(.forwarded)
-                let owner = QUICClientPath.Relay(address: address, slot: id.slot)
+                self.countPacket(.forwarded)
+                let owner = QUICClientPath.Relay(address: address, socketSlot: id.socketSlot)
                 return self.relayPacket(packet.datagram, as: .forwarded, of: clientPath.path, ecn: ecn, to: owner)
             default: continue
             }
         }
-        self.count(.dropped)
+        self.countPacket(.dropped)
     }
 
     /// Sends a packet from or for a client to another host.
@@ -47,25 +55,30 @@ extension QUICEndpoint {
         ecn: UInt8,
         to host: QUICClientPath.Relay
     ) {
-        guard let keys = self.shared.keys else { return }
+        guard let keys = self.sharedState.keys else { return }
         let relayed = RelayedPacket(
-            ingress: (self.home.port, self.slot),
+            ingress: (self.socketGroupID.port, self.socketSlot),
             ecn: ecn,
             addresses: withUnsafeBytes(of: path) { Array($0) },
             packet: Array(packet)
         )
-        if !self.relay.send(relayed.datagram(kind, slot: host.slot, keys: keys), to: host.address) {
-            self.count(.unsent)
+        if !self.relay.send(relayed.datagram(kind, slot: host.socketSlot, keys: keys), to: host.address) {
+            self.countPacket(.sendFailed)
         }
     }
 
     /// Handles a packet relayed by another host.
-    private func unwrap(_ relayed: RelayedPacket, _ kind: ConnectionID.Kind, from host: RawSocketAddress, now: UInt64) {
+    private func handleRelayedPacket(
+        _ relayed: RelayedPacket,
+        _ kind: ConnectionID.Kind,
+        from host: RawSocketAddress,
+        now: UInt64
+    ) {
         let path = relayed.addresses.withUnsafeBytes { $0.loadUnaligned(as: DatagramPath.self) }
         guard kind == .forwarded else {
-            guard relayed.packet.count <= QUICPacket.sizeMax else { return self.count(.dropped) }
-            self.worker.packets.buffer.copyMemory(from: relayed.packet, byteCount: relayed.packet.count)
-            self.count(.returned)
+            guard relayed.packet.count <= QUICPacket.maxSize else { return self.countPacket(.dropped) }
+            self.worker.packetSender.buffer.copyMemory(from: relayed.packet, byteCount: relayed.packet.count)
+            self.countPacket(.relayedToClient)
             return self.send(relayed.packet.count, by: QUICClientPath(path: path), ecn: relayed.ecn)
         }
         guard let address = try? SocketAddress(ipAddress: host.addressText, port: Int(relayed.ingress.port)) else {
@@ -73,7 +86,7 @@ extension QUICEndpoint {
         }
         let clientPath = QUICClientPath(
             path: path,
-            relay: QUICClientPath.Relay(address: address, slot: relayed.ingress.slot)
+            relay: QUICClientPath.Relay(address: address, socketSlot: relayed.ingress.slot)
         )
         relayed.packet.withUnsafeBytes { self.handleDatagram($0, by: clientPath, ecn: relayed.ecn, now: now) }
     }
@@ -96,7 +109,8 @@ struct QUICRelay {
 
     /// Sends a datagram, and returns whether the kernel accepted it.
     mutating func send(_ datagram: [UInt8], to host: SocketAddress) -> Bool {
-        guard let socket = self.sockets[host.protocol] ?? DatagramSocket.sender(to: host, from: self.source) else {
+        guard let socket = self.sockets[host.protocol] ?? DatagramSocket.openSendSocket(to: host, from: self.source)
+        else {
             return false
         }
         self.sockets[host.protocol] = socket
@@ -119,30 +133,30 @@ enum QUICPacketOutcome: Int, CaseIterable {
     /// Forwarded to the host that owns its connection.
     case forwarded
     /// Sent to the client on behalf of the owning host.
-    case returned
+    case relayedToClient
     case retry
     case refused
     case reset
     case versionNegotiation
     /// Dropped by the rate limit on stateless responses or forwarding.
-    case limited
+    case rateLimited
     case dropped
     /// An outgoing packet that the kernel did not accept.
-    case unsent
+    case sendFailed
 
     var name: StaticString {
         switch self {
         case .received: "received"
         case .relayed: "relayed"
         case .forwarded: "forwarded"
-        case .returned: "returned"
+        case .relayedToClient: "returned"
         case .retry: "retry"
         case .refused: "refused"
         case .reset: "reset"
         case .versionNegotiation: "other_version"
-        case .limited: "limited"
+        case .rateLimited: "limited"
         case .dropped: "dropped"
-        case .unsent: "unsent"
+        case .sendFailed: "unsent"
         }
     }
 }

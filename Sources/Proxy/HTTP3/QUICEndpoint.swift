@@ -16,13 +16,13 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     private static let maxFinalReads = 256
 
     let sockets: QUICSockets
-    let slot: Int
+    let socketSlot: Int
     let worker: Worker
     let listener: LoopListener
-    let shared: QUICSharedState
-    let home: QUICSocketGroupID
+    let sharedState: QUICSharedState
+    let socketGroupID: QUICSocketGroupID
     let replySocket: DatagramReplySocket
-    var identities = QUICCertificateCache()
+    var certificateCache = QUICCertificateCache()
     var relay: QUICRelay
     private var statelessResponseLimit = EventRateLimiter(burst: 10_000, perSecond: 10_000)
     /// Rate-limits the packets forwarded to other hosts.
@@ -30,36 +30,36 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// The connections, keyed by each of their connection IDs.
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
     /// The connections with a handshake in progress, oldest first.
-    private(set) var handshakes: [DownstreamHTTP3] = []
+    private(set) var handshakingConnections: [DownstreamHTTP3] = []
     /// Readers for the sockets that no instance owns, keyed by slot (socket index).
-    private var freeSlots: [Int: UnownedSlotReader] = [:]
+    private var vacantSlotReaders: [Int: VacantSlotSocketReader] = [:]
     /// Whether the endpoint rejects new connections and closes after its last one.
     private var isDrainRequested = false
     private var isClosed = false
 
-    init(_ sockets: QUICSockets, slot: Int, dispatcher: ConnectionDispatcher, shared: QUICSharedState) {
+    init(_ sockets: QUICSockets, socketSlot: Int, dispatcher: ConnectionDispatcher, sharedState: QUICSharedState) {
         self.sockets = sockets
-        self.slot = slot
+        self.socketSlot = socketSlot
         self.worker = dispatcher.worker
         self.listener = dispatcher.listener
-        self.shared = shared
-        self.home = shared.home(of: sockets)
+        self.sharedState = sharedState
+        self.socketGroupID = sharedState.socketGroupID(of: sockets)
         self.relay = QUICRelay(from: sockets.address)
         self.replySocket = DatagramReplySocket(
-            socket: sockets.descriptors[slot],
+            socket: sockets.descriptors[socketSlot],
             isIPv6: sockets.address.protocol == .inet6
         ) {
-            dispatcher.listener.metrics.countPackets($0, .unsent)
+            dispatcher.listener.metrics.countPackets($0, .sendFailed)
         }
         super.init()
     }
 
     func begin() {
         self.worker.datagrams?.add(self)
-        _ = self.worker.sockets.watch(self.replySocket.socket, for: self)
+        _ = self.worker.socketLoop.watch(self.replySocket.socket, for: self)
     }
 
-    func count(_ outcome: QUICPacketOutcome) { self.listener.metrics.countPackets(1, outcome) }
+    func countPacket(_ outcome: QUICPacketOutcome) { self.listener.metrics.countPackets(1, outcome) }
 
     // MARK: Input
 
@@ -72,12 +72,16 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         guard !self.isClosed, let batch = self.worker.datagrams?.batch,
             case .datagrams(let slots) = batch.receiveRequests(from: socket)
         else { return false }
-        if !self.sockets.hasPackets.load(ordering: .relaxed) { self.sockets.hasPackets.store(true, ordering: .relaxed) }
+        if !self.sockets.hasReceivedPackets.load(ordering: .relaxed) {
+            self.sockets.hasReceivedPackets.store(true, ordering: .relaxed)
+        }
         for slot in slots where !self.isClosed {
             let control = batch.controlMessages(slot)
-            let arrival = batch.received(slot, control)
-            let clientPath = QUICClientPath(path: DatagramPath(client: batch.sender(slot), local: control.local))
-            var rest = batch.content(slot, arrival)[...]
+            let arrival = batch.receivedDatagrams(slot, control)
+            let clientPath = QUICClientPath(
+                path: DatagramPath(client: batch.senderAddress(slot), local: control.localAddress)
+            )
+            var rest = batch.payload(slot, arrival)[...]
             while !rest.isEmpty {
                 let datagram = arrival.segmentSize > 0 ? rest.prefix(arrival.segmentSize) : rest
                 self.handleDatagram(
@@ -94,36 +98,38 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     }
 
     func handleDatagram(_ datagram: UnsafeRawBufferPointer, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
-        guard let packet = QUICPacket(datagram) else { return self.count(.dropped) }
+        guard let packet = QUICPacket(datagram) else { return self.countPacket(.dropped) }
         guard packet.form != .otherVersion else {
             return self.sendStateless(.versionNegotiation, by: clientPath, now: now) {
                 packet.writeVersionNegotiation(to: $0)
             }
         }
-        guard let id = packet.id else { return self.count(.dropped) }
+        guard let id = packet.id else { return self.countPacket(.dropped) }
         if let connection = self.connections[id] {
-            self.count(clientPath.relay == nil ? .received : .relayed)
+            self.countPacket(clientPath.relay == nil ? .received : .relayed)
             connection.receive(datagram, by: clientPath, ecn: ecn, now: now)
         } else if packet.form == .long {
             self.admit(packet, id: id, by: clientPath, ecn: ecn, now: now)
         } else {
-            self.handleStray(packet, id: id, by: clientPath, ecn: ecn, now: now)
+            self.handleUnknownConnection(packet, id: id, by: clientPath, ecn: ecn, now: now)
         }
     }
 
     /// Reads the slots that no instance owns, so that the clients of a crashed instance are reset promptly.
     func watchFreeSlots(for slots: [Int]) {
-        for slot in self.freeSlots.keys where !slots.contains(slot) { self.stopReading(slot) }
-        for slot in slots where self.freeSlots[slot] == nil && !self.isClosed {
-            let source = UnownedSlotReader(slot, of: self)
-            if self.worker.sockets.watch(self.sockets.descriptors[slot], for: source) { self.freeSlots[slot] = source }
+        for slot in self.vacantSlotReaders.keys where !slots.contains(slot) { self.stopReading(slot) }
+        for slot in slots where self.vacantSlotReaders[slot] == nil && !self.isClosed {
+            let source = VacantSlotSocketReader(slot, of: self)
+            if self.worker.socketLoop.watch(self.sockets.descriptors[slot], for: source) {
+                self.vacantSlotReaders[slot] = source
+            }
         }
     }
 
     fileprivate func stopReading(_ slot: Int) {
-        guard let source = self.freeSlots.removeValue(forKey: slot) else { return }
-        self.worker.sockets.unwatch(self.sockets.descriptors[slot])
-        self.worker.sockets.retainForIteration(source)
+        guard let source = self.vacantSlotReaders.removeValue(forKey: slot) else { return }
+        self.worker.socketLoop.unwatch(self.sockets.descriptors[slot])
+        self.worker.socketLoop.retainForIteration(source)
     }
 
     // MARK: New connections
@@ -133,30 +139,30 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         // A client that gets no reply retransmits, and then reaches another instance.
         guard !self.isDrainRequested || !self.sockets.isInherited,
             !self.listener.rejects(clientPath.path.client.address),
-            let keys = self.shared.keys,
+            let keys = self.sharedState.keys,
             let opening = clientPath.path.client.withBytes({
                 QUICInitialPacket(packet, from: $0, keys: keys, date: date)
             })
-        else { return self.count(.dropped) }
+        else { return self.countPacket(.dropped) }
         guard !self.isDrainRequested, !opening.hasInvalidRetryToken, self.hasCapacity,
             let configuration = self.listener.settings.http3
         else {
             return self.sendStateless(.refused, by: clientPath, now: now) { opening.writeRejection(to: $0) }
         }
-        let limit = max(1, self.listener.settings.handshakes.limit / self.worker.loopCount)
+        let limit = max(1, self.listener.settings.handshakeLimits.limit / self.worker.loopCount)
         if opening.isAddressValidated
-            || self.handshakes.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
+            || self.handshakingConnections.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
         {
             // As with TCP, the oldest handshake makes room for the newest.
-            if self.handshakes.count >= limit { self.handshakes.first?.failHandshake(.limit) }
+            if self.handshakingConnections.count >= limit { self.handshakingConnections.first?.failHandshake(.limit) }
             let connection = DownstreamHTTP3(configuration, initialID: id, by: clientPath, at: self)
             self.connections[id] = connection
-            self.handshakes.append(connection)
+            self.handshakingConnections.append(connection)
             if connection.open(opening, packet, by: clientPath, ecn: ecn, keys: keys, now: now) {
-                return self.count(.received)
+                return self.countPacket(.received)
             }
         }
-        let next = keys.current.makeID(self.home, slot: self.slot)
+        let next = keys.current.makeID(self.socketGroupID, slot: self.socketSlot)
         self.sendStateless(.retry, by: clientPath, now: now) { target in
             clientPath.path.client.withBytes {
                 opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date)
@@ -165,12 +171,14 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     }
 
     /// Whether the node and the listener may have one more connection.
-    var hasCapacity: Bool { self.worker.canAcceptClient && self.listener.settings.slots.connections.available > 0 }
+    var hasCapacity: Bool {
+        self.worker.canAcceptClient && self.listener.settings.concurrencyLimits.connections.available > 0
+    }
 
     /// Issues a new connection ID and registers it.
     func issueID(for connection: DownstreamHTTP3, key: QUICKeys.Key) -> ConnectionID {
         while true {
-            let id = key.makeID(self.home, slot: self.slot)
+            let id = key.makeID(self.socketGroupID, slot: self.socketSlot)
             guard self.connections[id] == nil else { continue }
             self.connections[id] = connection
             return id
@@ -179,13 +187,13 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     func retire(_ id: ConnectionID) { self.connections[id] = nil }
 
-    func handshakeEnded(_ connection: DownstreamHTTP3) { self.handshakes.removeAll { $0 === connection } }
+    func handshakeEnded(_ connection: DownstreamHTTP3) { self.handshakingConnections.removeAll { $0 === connection } }
 
     // MARK: Output
 
     /// Sends the packet that was written to the loop's ``PacketSender`` buffer.
     func send(_ count: Int, by clientPath: QUICClientPath, ecn: UInt8) {
-        let sender = self.worker.packets
+        let sender = self.worker.packetSender
         guard let relay = clientPath.relay else {
             return sender.send(count, to: clientPath.path, ecn: ecn, by: self.replySocket)
         }
@@ -202,9 +210,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         now: UInt64,
         _ write: (UnsafeMutableRawPointer) -> Int
     ) {
-        guard self.statelessResponseLimit.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
-        let count = write(self.worker.packets.buffer)
-        self.count(count > 0 ? outcome : .dropped)
+        guard self.statelessResponseLimit.allow(at: .nanoseconds(now)) else { return self.countPacket(.rateLimited) }
+        let count = write(self.worker.packetSender.buffer)
+        self.countPacket(count > 0 ? outcome : .dropped)
         if count > 0 { self.send(count, by: clientPath, ecn: 0) }
     }
 
@@ -232,17 +240,17 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         self.isClosed = true
         for connection in Array(self.connections.values) { connection.closeNow() }
         // Flush now, since the sockets may close before this event loop iteration ends.
-        self.worker.packets.iterationEnded()
+        self.worker.packetSender.iterationEnded()
         self.watchFreeSlots(for: [])
-        self.worker.sockets.unwatch(self.replySocket.socket)
-        self.sockets.release(self.slot)
+        self.worker.socketLoop.unwatch(self.replySocket.socket)
+        self.sockets.release(self.socketSlot)
         self.relay.close()
         self.worker.datagrams?.remove(self)
     }
 }
 
 /// Reads the socket of a slot that no instance owns.
-private final class UnownedSlotReader: SocketSource {
+private final class VacantSlotSocketReader: SocketSource {
     private let slot: Int
     private let endpoint: QUICEndpoint
 

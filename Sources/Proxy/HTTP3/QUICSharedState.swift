@@ -21,19 +21,19 @@ package final class QUICSharedState: Sendable {
         case gone
     }
 
-    private let names: (node: String, host: String)
-    let source: KeySource?
+    private let localNames: (node: String, host: String)
+    let keySource: KeySource?
     private let currentKeys = NIOLockedValueBox<QUICKeys?>(nil)
     private let members = NIOLockedValueBox<[(name: String, host: String, place: OwnerStatus)]>([])
     /// An index of ``members``, built on demand.
-    private let owners = NIOLockedValueBox<[QUICSocketGroupID.Owner: OwnerStatus]?>(nil)
+    private let statusByOwner = NIOLockedValueBox<[QUICSocketGroupID.Owner: OwnerStatus]?>(nil)
 
     /// `node` and `host` are the names known to other members.
     ///
     /// Without `keys`, no listener serves HTTP/3.
     package init(node: String = "", host: String = "", keys: KeySource? = nil) {
-        self.names = (node, host)
-        self.source = keys
+        self.localNames = (node, host)
+        self.keySource = keys
     }
 
     /// Nil until a listener needs keys.
@@ -41,10 +41,10 @@ package final class QUICSharedState: Sendable {
 
     /// Reads the keys for a configuration; nil where no listener needs any.
     func readKeys(for configuration: Configuration) throws -> QUICKeys? {
-        guard configuration.listeners.contains(where: \.http3), let ring = try self.source?(configuration) else {
+        guard configuration.listeners.contains(where: \.http3), let ring = try self.keySource?(configuration) else {
             return nil
         }
-        return QUICKeys(ring.sealing.secret, others: ring.keys.dropFirst().map(\.secret))
+        return QUICKeys(ring.sealingKey.secret, others: ring.keys.dropFirst().map(\.secret))
     }
 
     /// Installs new keys.
@@ -53,9 +53,9 @@ package final class QUICSharedState: Sendable {
     func setKeys(_ keys: QUICKeys?) { self.currentKeys.withLockedValue { $0 = keys ?? $0 } }
 
     /// Returns the owner and address encoded in the connection IDs issued on these sockets.
-    func home(of sockets: QUICSockets) -> QUICSocketGroupID {
+    func socketGroupID(of sockets: QUICSockets) -> QUICSocketGroupID {
         QUICSocketGroupID(
-            sockets.isInherited ? .host(self.names.host) : .node(self.names.node),
+            sockets.isInherited ? .host(self.localNames.host) : .node(self.localNames.node),
             address: sockets.address.ipAddress ?? "",
             port: UInt16(clamping: sockets.address.port ?? 0)
         )
@@ -69,20 +69,20 @@ package final class QUICSharedState: Sendable {
             return (name: member.identity.name, host: member.metadata.host, place: place)
         }
         self.members.withLockedValue { $0 = members }
-        self.owners.withLockedValue { $0 = nil }
+        self.statusByOwner.withLockedValue { $0 = nil }
     }
 
     /// Returns nil if the owner is not a cluster member.
     func status(of owner: QUICSocketGroupID.Owner) -> OwnerStatus? {
-        self.owners.withLockedValue { owners in
-            if owners == nil {
+        self.statusByOwner.withLockedValue { statusByOwner in
+            if statusByOwner == nil {
                 let pairs = self.members.withLockedValue { $0 }.flatMap {
                     [(QUICSocketGroupID.Owner.node($0.name), $0.place), (.host($0.host), $0.place)]
                 }
                 // A host lives as long as one of its instances does.
-                owners = Dictionary(pairs) { one, other in if case .gone = one { other } else { one } }
+                statusByOwner = Dictionary(pairs) { one, other in if case .gone = one { other } else { one } }
             }
-            return owners?[owner]
+            return statusByOwner?[owner]
         }
     }
 }

@@ -7,7 +7,7 @@ struct AdaptiveConnectionLimit: Equatable {
     private static let highWatermark = 0.9
     private static let lowWatermark = 0.8
     /// The growth in usage needed to lower the limit again, so it is lowered at most twenty times.
-    private static let step = 0.005
+    private static let minUsageGrowth = 0.005
 
     let minimum: Int
     let maximum: Int
@@ -28,7 +28,7 @@ struct AdaptiveConnectionLimit: Equatable {
         if memory < Self.lowWatermark {
             self.usageWhenLowered = 0
             self.value = min(self.maximum, self.value + max(self.value / 10, self.minimum))
-        } else if memory >= Self.highWatermark, memory >= self.usageWhenLowered + Self.step {
+        } else if memory >= Self.highWatermark, memory >= self.usageWhenLowered + Self.minUsageGrowth {
             self.usageWhenLowered = memory
             self.value = max(self.minimum, min(self.value, connections) * 9 / 10)
         }

@@ -3,46 +3,46 @@ import NIOConcurrencyHelpers
 
 /// The limit on a listener's client connections; further clients wait in the kernel's queue, as with HAProxy's `maxconn`.
 final class ConnectionSlots: Sendable {
-    private let slots: SlotCounter
+    private let counter: SlotCounter
     /// Callbacks that resume accepting once a slot is free.
-    private let waiting = NIOLockedValueBox<[@Sendable () -> Void]>([])
+    private let waiters = NIOLockedValueBox<[@Sendable () -> Void]>([])
 
     /// A nil `limit` means unlimited.
     init(limit: Int?) {
-        self.slots = SlotCounter(limit: limit)
+        self.counter = SlotCounter(limit: limit)
     }
 
     /// Whether connections have to be counted.
     ///
     /// Connections that were accepted before a reload brings a limit are not counted.
-    var isLimited: Bool { self.slots.isLimited }
+    var isLimited: Bool { self.counter.isLimited }
 
     /// The number of free slots.
-    var available: Int { self.slots.available }
+    var available: Int { self.counter.available }
 
-    func acquire() { self.slots.forceAcquire() }
+    func acquire() { self.counter.forceAcquire() }
 
     /// Releases the slot of a closed connection.
     func release() {
-        self.slots.release()
+        self.counter.release()
         self.notifyWaiters()
     }
 
     func setLimit(_ limit: Int?) {
-        if self.slots.setLimit(limit) { self.notifyWaiters() }
+        if self.counter.setLimit(limit) { self.notifyWaiters() }
     }
 
     /// Calls `action` once when a slot is free, on the thread that frees it.
     func whenAvailable(_ action: @escaping @Sendable () -> Void) {
-        self.waiting.withLockedValue { $0.append(action) }
+        self.waiters.withLockedValue { $0.append(action) }
         // A connection may have been closed just before the action was added.
         if self.available > 0 { self.notifyWaiters() }
     }
 
     private func notifyWaiters() {
-        let actions = self.waiting.withLockedValue { waiting in
-            defer { waiting = [] }
-            return waiting
+        let actions = self.waiters.withLockedValue { waiters in
+            defer { waiters = [] }
+            return waiters
         }
         for action in actions { action() }
     }

@@ -33,7 +33,7 @@ package final class HeapTrimmer: Sendable {
     package func trimIfNeeded() async {
         try? await NIOThreadPool.singleton.runIfActive {
             self.policy.withLock { policy in
-                guard policy.isDue(idle: Self.idleBytes) else { return }
+                guard policy.shouldTrim(idle: Self.idleBytes) else { return }
                 Self.trim()
                 policy.didTrim(leaving: Self.idleBytes)
             }
@@ -60,19 +60,19 @@ struct HeapTrimPolicy {
 
     private var untrimmableBytes = 0
     /// Whether the previous check found enough free memory.
-    private var wasEnough = false
+    private var wasAboveThreshold = false
 
     /// Returns true if two consecutive checks have found enough free memory.
-    mutating func isDue(idle: Int) -> Bool {
+    mutating func shouldTrim(idle: Int) -> Bool {
         self.untrimmableBytes = min(self.untrimmableBytes, idle)
         let isEnough = idle - self.untrimmableBytes >= Self.minBytes
-        defer { self.wasEnough = isEnough }
-        return isEnough && self.wasEnough
+        defer { self.wasAboveThreshold = isEnough }
+        return isEnough && self.wasAboveThreshold
     }
 
     /// Records how much free memory remained after trimming.
     mutating func didTrim(leaving idle: Int) {
         self.untrimmableBytes = idle
-        self.wasEnough = false
+        self.wasAboveThreshold = false
     }
 }

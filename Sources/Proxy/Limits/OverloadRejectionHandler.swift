@@ -36,7 +36,7 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        self.worker.clients.activeRejections += 1
+        self.worker.clientCapacity.activeRejections += 1
         self.worker.countOverloadRejection(by: self.listener)
         self.worker.timers.set(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.timeout)
     }
@@ -44,7 +44,7 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
         self.worker.timers.remove(self)
-        self.worker.clients.activeRejections -= 1
+        self.worker.clientCapacity.activeRejections -= 1
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -57,13 +57,13 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
         self.hasResponded = true
         // No HTTP/1.1 request starts like the HTTP/2 preface.
         let isHTTP2 = self.unwrapInboundIn(data).readableBytesView.starts(with: "PRI ".utf8)
-        let response = isHTTP2 ? Self.goAway : self.rejection
+        let response = isHTTP2 ? Self.goAway : self.overloadResponse
         let written = context.eventLoop.makePromise(of: Void.self)
         context.writeAndFlush(self.wrapOutboundOut(response), promise: written)
         written.futureResult.whenComplete { _ in self.context?.close(mode: .output, promise: nil) }
     }
 
-    private var rejection: ByteBuffer {
+    private var overloadResponse: ByteBuffer {
         self.worker.errorResponses.response(
             .overloaded,
             connection: .close,
@@ -93,24 +93,25 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 /// One event loop's view of the node's client connection limit.
 struct ClientCapacity {
     /// The limit on client connections, common to all event loops.
-    var slots = SlotCounter()
+    var connectionCounter = SlotCounter()
     var activeRejections = 0
     var rejectedTotal: UInt64 = 0
 }
 
 extension Worker {
-    var canAcceptClient: Bool { self.clients.slots.hasFreeSlot }
+    var canAcceptClient: Bool { self.clientCapacity.connectionCounter.hasFreeSlot }
 
     /// Whether another rejected client can get a 503.
     ///
     /// Otherwise its connection is closed immediately.
     var canSendOverloadResponse: Bool {
-        self.clients.activeRejections < max(4, self.clients.slots.capacity / self.loopCount / 8)
+        self.clientCapacity.activeRejections
+            < max(4, self.clientCapacity.connectionCounter.capacity / self.loopCount / 8)
     }
 
     func countOverloadRejection(by listener: LoopListener) {
-        self.clients.rejectedTotal &+= 1
-        listener.metrics.accepted &+= 1
-        listener.metrics.reasons[Int(LocalResponseReason.overloaded.rawValue)] &+= 1
+        self.clientCapacity.rejectedTotal &+= 1
+        listener.metrics.acceptedConnections &+= 1
+        listener.metrics.errorsByReason[Int(LocalResponseReason.overloaded.rawValue)] &+= 1
     }
 }

@@ -35,7 +35,7 @@ enum ProcessLimits {
     /// The available memory in bytes: the machine's, or a lower cgroup limit (cgroups(7)).
     ///
     /// `isOwn` is true if the limit applies to this process alone.
-    static var memory: (bytes: Int, isOwn: Bool) {
+    static var memoryLimit: (bytes: Int, isOwn: Bool) {
         let machine = max(1, sysconf(CInt(_SC_PHYS_PAGES))) * max(1, sysconf(CInt(_SC_PAGESIZE)))
         let root = "/sys/fs/cgroup"
         var limits = [machine]

@@ -15,7 +15,7 @@ extension ProxyServer {
 
     /// The node's connection limit and its inputs.
     struct Capacity {
-        var ceiling: AdaptiveConnectionLimit
+        var connectionLimit: AdaptiveConnectionLimit
         /// The memory limit in bytes.
         let memory: Int
         /// Whether the instances of the host share that memory.
@@ -26,16 +26,16 @@ extension ProxyServer {
     }
 
     /// The limits and caches that a listener shares with the others.
-    func limits(_ slots: ListenerConcurrencyLimits) -> ListenerSettings.SharedResources {
+    func sharedResources(_ slots: ListenerConcurrencyLimits) -> ListenerSettings.SharedResources {
         ListenerSettings.SharedResources(
-            slots: slots,
-            requests: self.requests,
-            buckets: self.buckets,
-            clients: self.clientCounts,
+            concurrencyLimits: slots,
+            nodeRequestCounter: self.requestCounter,
+            tokenBuckets: self.tokenBuckets,
+            clientConnectionCounts: self.clientConnectionCounts,
             authCache: self.authCache,
-            issued: self.issued,
-            maps: self.maps.current,
-            bans: (self.bans, self.neverBanned.withLockedValue { $0 }),
+            issuedCertificates: self.issuedCertificates,
+            maps: self.mapLoader.current,
+            bans: (self.bans, self.banExemptions.withLockedValue { $0 }),
             oidcSessions: self.oidcSessions
         )
     }
@@ -45,10 +45,12 @@ extension ProxyServer {
         let files =
             ProcessLimits.raiseOpenFileLimit() - self.reservedDescriptors - self.reservedDescriptorsPerLoop * loops
         let limit = node.maxConnections ?? max(loops, files / 2)
-        let ceiling = AdaptiveConnectionLimit(minimum: loops, maximum: limit)
-        if let memory = node.maxMemory { return Capacity(ceiling: ceiling, memory: memory, isMemoryShared: false) }
-        let memory = ProcessLimits.memory
-        return Capacity(ceiling: ceiling, memory: memory.bytes, isMemoryShared: !memory.isOwn)
+        let connectionLimit = AdaptiveConnectionLimit(minimum: loops, maximum: limit)
+        if let memory = node.maxMemory {
+            return Capacity(connectionLimit: connectionLimit, memory: memory, isMemoryShared: false)
+        }
+        let memory = ProcessLimits.memoryLimit
+        return Capacity(connectionLimit: connectionLimit, memory: memory.bytes, isMemoryShared: !memory.isOwn)
     }
 
     /// Checks memory and connections, and adapts the limit on connections; to be called every second.
@@ -57,7 +59,7 @@ extension ProxyServer {
         for worker in self.workers {
             let seen = try? await worker.eventLoop.submit {
                 (
-                    total: worker.clients.rejectedTotal, abuses: worker.abuses.take(),
+                    total: worker.clientCapacity.rejectedTotal, abuses: worker.abuseLog.take(),
                     refused: worker.rejectedClients.take()
                 )
             }.get()
@@ -68,14 +70,14 @@ extension ProxyServer {
         let memory = Double(ProcessLimits.residentMemory ?? 0)
         // The instances share connections evenly, so each is taken to use as much memory as this one.
         let instances = self.cluster.siblings.count(where: \.isAlive) + 1
-        let (count, all) = (self.clients.count, rejectedCount)
+        let (count, all) = (self.connectionCounter.count, rejectedCount)
         let (limit, isFull) = self.capacity.withLockedValue { capacity in
             let part = memory * Double(capacity.isMemoryShared ? instances : 1) / Double(capacity.memory)
-            capacity.ceiling.update(memory: part, connections: count)
+            capacity.connectionLimit.update(memory: part, connections: count)
             defer { capacity.rejectedCount = all }
-            return (capacity.ceiling.value, all > capacity.rejectedCount)
+            return (capacity.connectionLimit.value, all > capacity.rejectedCount)
         }
-        self.clients.setLimit(limit)
+        self.connectionCounter.setLimit(limit)
         guard isFull else { return }
         for worker in self.workers {
             worker.eventLoop.execute {
@@ -90,7 +92,7 @@ extension ProxyServer {
         let (isDue, isMemoryShort) = self.capacity.withLockedValue { capacity in
             let isDue = capacity.lastLogged.map { now - $0 >= Self.overloadLogInterval } ?? true
             if isDue { capacity.lastLogged = now }
-            return (isDue, capacity.ceiling.value < capacity.ceiling.maximum)
+            return (isDue, capacity.connectionLimit.value < capacity.connectionLimit.maximum)
         }
         guard isDue else { return }
         self.logger.error(

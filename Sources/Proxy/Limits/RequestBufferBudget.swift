@@ -11,7 +11,7 @@ final class RequestBufferBudget: Sendable {
     var hasRoom: Bool { self.bytes.load(ordering: .relaxed) < Self.optionalBufferingLimit }
 
     /// Adds to or subtracts from the total.
-    func change(by count: Int) {
+    func adjust(by count: Int) {
         // Most requests buffer nothing.
         if count != 0 { self.bytes.add(count, ordering: .relaxed) }
     }

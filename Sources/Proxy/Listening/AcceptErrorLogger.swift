@@ -17,12 +17,12 @@ final class AcceptErrorLogger: Sendable {
     }
 
     /// Logs that the listening socket was closed by an error.
-    func closed() {
+    func logSocketClosed() {
         let metadata: Logger.Metadata = ["listener": "\(self.listener)"]
         self.logger.error("listening socket failed; restart the node", metadata: metadata)
     }
 
-    func failed(_ failure: IOError, now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
+    func logFailure(_ failure: IOError, now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
         let isDue = self.lastLogged.withLockedValue { last in
             if let last, now &- last < Self.interval { return false }
             last = now

@@ -43,7 +43,7 @@ enum ClientChannelInitializer {
             )
             return
         }
-        let bytes = try Connection.attach(pipeline, tls: tls, on: dispatcher.worker.sockets)
+        let bytes = try Connection.attach(pipeline, tls: tls, on: dispatcher.worker.socketLoop)
         let client = ClientConnection(
             worker: dispatcher.worker,
             listener: listener,

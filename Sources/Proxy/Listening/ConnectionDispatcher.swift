@@ -21,7 +21,7 @@ struct ConnectionDispatcher: Sendable {
         whenArrived: (@Sendable () -> Void)? = nil,
         whenClosed: (@Sendable () -> Void)?
     ) {
-        let loop = self.worker.sockets
+        let loop = self.worker.socketLoop
         guard !loop.inEventLoop else {
             self.serve(connection, on: loop, whenArrived: whenArrived, whenClosed: whenClosed)
             return

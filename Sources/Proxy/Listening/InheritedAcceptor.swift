@@ -12,55 +12,55 @@ final class InheritedAcceptor: ConnectionAcceptor {
     /// While the loops lag, new connections are better left to another instance or the kernel's backlog.
     private static let maxPending = 64
 
-    private let connections: Connections
-    private let broken = Atomic(false)
+    private let distributor: Distributor
+    private let hasFailed = Atomic(false)
     private let thread: NIOLockedValueBox<SharedAcceptor?>
-    private let shared: SharedAcceptState
+    private let acceptState: SharedAcceptState
 
     /// Distributes accepted connections.
     ///
     /// Used on the acceptor thread and the event loops.
-    private final class Connections: Sendable {
+    private final class Distributor: Sendable {
         let dispatchers: [ConnectionDispatcher]
-        let shared: SharedAcceptState
+        let acceptState: SharedAcceptState
         let slots: ConnectionSlots
-        let pending = Atomic(0)
-        private let next = Atomic(0)
+        let pendingCount = Atomic(0)
+        private let nextDispatcherIndex = Atomic(0)
 
-        init(dispatchers: [ConnectionDispatcher], shared: SharedAcceptState, slots: ConnectionSlots) {
+        init(dispatchers: [ConnectionDispatcher], acceptState: SharedAcceptState, slots: ConnectionSlots) {
             self.dispatchers = dispatchers
-            self.shared = shared
+            self.acceptState = acceptState
             self.slots = slots
         }
 
         /// Whether one more connection may be accepted.
         var canAccept: Bool {
-            self.pending.load(ordering: .relaxed) < InheritedAcceptor.maxPending && self.slots.available > 0
+            self.pendingCount.load(ordering: .relaxed) < InheritedAcceptor.maxPending && self.slots.available > 0
         }
 
         /// Hands a connection to the next event loop in turn.
         func dispatch(_ descriptor: CInt) {
-            let number = self.next.wrappingAdd(1, ordering: .relaxed).oldValue
-            self.shared.connectionOpened()
-            self.pending.wrappingAdd(1, ordering: .relaxed)
+            let number = self.nextDispatcherIndex.wrappingAdd(1, ordering: .relaxed).oldValue
+            self.acceptState.connectionOpened()
+            self.pendingCount.wrappingAdd(1, ordering: .relaxed)
             let isCounted = self.slots.isLimited
             if isCounted { self.slots.acquire() }
             self.dispatchers[number % self.dispatchers.count].dispatch(
                 AcceptedSocket(descriptor),
-                whenArrived: { self.pending.wrappingSubtract(1, ordering: .relaxed) },
-                whenClosed: { self.closed(isCounted: isCounted) }
+                whenArrived: { self.pendingCount.wrappingSubtract(1, ordering: .relaxed) },
+                whenClosed: { self.connectionClosed(isCounted: isCounted) }
             )
         }
 
-        private func closed(isCounted: Bool) {
-            self.shared.connectionClosed()
+        private func connectionClosed(isCounted: Bool) {
+            self.acceptState.connectionClosed()
             if isCounted { self.slots.release() }
         }
     }
 
-    private init(connections: Connections, shared: SharedAcceptState) {
-        self.connections = connections
-        self.shared = shared
+    private init(distributor: Distributor, acceptState: SharedAcceptState) {
+        self.distributor = distributor
+        self.acceptState = acceptState
         self.thread = NIOLockedValueBox(nil)
     }
 
@@ -72,30 +72,30 @@ final class InheritedAcceptor: ConnectionAcceptor {
         _ socket: ListeningSocket,
         dispatchers: [ConnectionDispatcher],
         slots: ConnectionSlots,
-        shared: SharedAcceptState,
+        acceptState: SharedAcceptState,
         errorLogger: AcceptErrorLogger
     ) throws -> InheritedAcceptor {
-        let connections = Connections(dispatchers: dispatchers, shared: shared, slots: slots)
-        let acceptor = InheritedAcceptor(connections: connections, shared: shared)
-        var hooks = SharedAcceptor.Hooks { connections.dispatch($0) }
-        hooks.shouldAccept = { shared.shouldAccept(at: NIODeadline.now().uptimeNanoseconds) }
-        hooks.hasCapacity = { connections.canAccept }
+        let distributor = Distributor(dispatchers: dispatchers, acceptState: acceptState, slots: slots)
+        let acceptor = InheritedAcceptor(distributor: distributor, acceptState: acceptState)
+        var hooks = SharedAcceptor.Hooks { distributor.dispatch($0) }
+        hooks.shouldAccept = { acceptState.shouldAccept(at: NIODeadline.now().uptimeNanoseconds) }
+        hooks.hasCapacity = { distributor.canAccept }
         let first = dispatchers.first
         hooks.exhausted = { code in
-            errorLogger.failed(IOError(errnoCode: code, reason: "accept"))
+            errorLogger.logFailure(IOError(errnoCode: code, reason: "accept"))
             first?.worker.eventLoop.execute { first?.listener.metrics.acceptFailures &+= 1 }
         }
         hooks.broken = { [weak acceptor] _ in
-            acceptor?.broken.store(true, ordering: .relaxed)
-            errorLogger.closed()
+            acceptor?.hasFailed.store(true, ordering: .relaxed)
+            errorLogger.logSocketClosed()
         }
         let thread = try SharedAcceptor.start(socket.descriptor, hooks: hooks)
         acceptor.thread.withLockedValue { $0 = thread }
-        shared.socketOpened()
+        acceptState.socketOpened()
         return acceptor
     }
 
-    var isBroken: Bool { self.broken.load(ordering: .relaxed) }
+    var isBroken: Bool { self.hasFailed.load(ordering: .relaxed) }
 
     /// Closes this node's descriptor, leaving queued connections to the other instances.
     func close(settle: () async -> Void) async {
@@ -104,7 +104,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
             return thread
         }
         guard let thread else { return }
-        self.shared.socketClosed()
+        self.acceptState.socketClosed()
         thread.stop()
         await settle()
     }

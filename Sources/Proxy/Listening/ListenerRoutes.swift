@@ -33,7 +33,7 @@ final class ListenerRoutes: Sendable {
             self.tokenParameters = Set(routes.compactMap { $0.authentication?.tokenParameter })
             self.allowsUpgrades = routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
             self.overridesCORS = routes.contains { $0.cors != listener.cors }
-            self.routesACMEChallenges = routes.contains(where: HTTPChallengeResponder.isNamed(by:))
+            self.routesACMEChallenges = routes.contains(where: HTTPChallengeResponder.isChallengePathMatched(by:))
         }
 
         fileprivate mutating func add(_ other: Self) {
@@ -50,7 +50,7 @@ final class ListenerRoutes: Sendable {
     private final class Group: Sendable {
         let compiled: CompiledRouteGroup
         /// Each route's access policy; empty if no route has one.
-        let access: [RouteAccessPolicy?]
+        let accessPolicies: [RouteAccessPolicy?]
         let oidcSites: [OIDCAuthenticatorSet.Site]
         let requirements: Requirements
 
@@ -63,7 +63,7 @@ final class ListenerRoutes: Sendable {
             let access = try compiled.routes.map {
                 try RouteAccessPolicy($0, authCache: authCache, oidcAuthenticators: &oidcAuthenticators)
             }
-            (self.compiled, self.access) = (compiled, access.contains { $0 != nil } ? access : [])
+            (self.compiled, self.accessPolicies) = (compiled, access.contains { $0 != nil } ? access : [])
             self.oidcSites = OIDCAuthenticatorSet.Site.all(of: compiled.routes, access)
             self.requirements = Requirements(compiled.routes, of: listener)
         }
@@ -121,7 +121,7 @@ final class ListenerRoutes: Sendable {
         )
         self.router = Router(
             groups: groups.map(\.compiled),
-            buckets: layout.buckets,
+            groupIndicesByBucket: layout.buckets,
             hasPathKeyedLimit: listener.hasPathKeyedLimit
         )
     }
@@ -129,7 +129,9 @@ final class ListenerRoutes: Sendable {
     /// The access policies by group and route.
     ///
     /// A list is empty if none of its routes has one.
-    var access: [[RouteAccessPolicy?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
+    var accessPolicies: [[RouteAccessPolicy?]] {
+        self.groups.contains { !$0.accessPolicies.isEmpty } ? self.groups.map(\.accessPolicies) : []
+    }
 
     /// The identity headers of the Ingresses for a request's host, and for the host pattern of its route; nil if there are none.
     func hostScopedHeaders(for request: RequestView, at place: RouteLocation) -> HeaderNameSet? {
@@ -142,10 +144,10 @@ final class ListenerRoutes: Sendable {
     }
 
     /// Returns a route's tracing attributes and 1-based position in the listener, or nil if it does not exist.
-    func label(at place: RouteLocation) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
+    func tracingInfo(at place: RouteLocation) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
         let routes = self.groups[place.group].compiled.routes
         guard place.index < routes.count else { return nil }
-        let number = self.layout.starts[place.group] + place.index + 1
+        let number = self.layout.routeOffsets[place.group] + place.index + 1
         return (routes[place.index].isTraced, routes[place.index].match.path, number)
     }
 }

@@ -15,13 +15,13 @@ struct ListenerSettings: Sendable {
     ///
     /// A copy for subrequests replaces all three.
     var router: Router
-    var access: [[RouteAccessPolicy?]]
+    var accessPolicies: [[RouteAccessPolicy?]]
     /// Nil where no listener of the node has `openid`.
     var oidcAuthenticators: OIDCAuthenticatorSet?
     /// The CORS rules for requests without a route, if any.
     var cors: ListenerCORS?
     /// The identity headers that routes send to backends, if any.
-    var identity: IdentityNames?
+    var identityHeaderNames: IdentityNames?
     /// The router of a TCP listener; nil for other protocols.
     let streamRouter: TCPRouter?
     let headLimits: HeadLimits
@@ -30,7 +30,7 @@ struct ListenerSettings: Sendable {
     let bodyTimeout: UInt64
     let idleTimeout: UInt64
     /// The minimum client transfer rate in bytes per second, or 0 for none.
-    let minRate: UInt64
+    let minTransferRate: UInt64
     let fallbackHost: [UInt8]
     /// The listener's part of the loop detection token; see ``CDNLoopToken``.
     let loopToken: PinnedString
@@ -54,43 +54,43 @@ struct ListenerSettings: Sendable {
     /// Nil if HTTP/3 is disabled.
     let http3: HTTP3Configuration?
     /// The limit on concurrent handshakes, split equally between event loops, and their timeout in nanoseconds.
-    let handshakes: (limit: Int, timeout: UInt64)
+    let handshakeLimits: (limit: Int, timeout: UInt64)
     let requestsClientCertificates: Bool
     /// The value of `Strict-Transport-Security`; nil for none.
-    let strictTransport: [UInt8]?
+    let hstsValue: [UInt8]?
     /// The query parameters that carry tokens on any route, which are removed from logs.
     let tokenParameters: Set<[UInt8]>?
     /// The limits on connections and requests.
-    let slots: ListenerConcurrencyLimits
+    let concurrencyLimits: ListenerConcurrencyLimits
     /// Responds to ACME HTTP-01 challenges before routing, if any are expected.
-    let challenges: HTTPChallengeResponder?
+    let acmeChallengeResponder: HTTPChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
     var requestLimits: ListenerRequestLimits?
     /// Nil for subrequests and standalone listeners.
     var bans: ListenerBans?
     /// The limits on each client of a tcp or udp listener; nil for none.
-    let arrivalLimits: L4ClientLimits?
+    let l4ClientLimits: L4ClientLimits?
     /// The default response rules, which routes may override.
     var responseRules: ResponsePolicy?
     /// Set only for UDP listeners.
-    let sessions: UDPSessionSettings?
+    let udpSessionSettings: UDPSessionSettings?
     /// Nil if tracing is disabled.
-    let traces: TraceSettings?
+    let traceSettings: TraceSettings?
     /// The configuration's maps; nil without any.
     let maps: CompiledMaps?
 
     /// The names of identity headers.
     struct IdentityNames: Sendable {
         /// The headers stripped from client requests on every route.
-        let hidden: HeaderNameSet
+        let stripped: HeaderNameSet
         /// All headers that authentication may set.
         let authenticated: HeaderNameSet
 
         init?(_ requirements: ListenerRoutes.Requirements) {
-            (self.hidden, self.authenticated) = (
+            (self.stripped, self.authenticated) = (
                 HeaderNameSet(requirements.hiddenHeaders), HeaderNameSet(requirements.identityHeaders)
             )
-            if self.hidden.isEmpty && self.authenticated.isEmpty { return nil }
+            if self.stripped.isEmpty && self.authenticated.isEmpty { return nil }
         }
     }
 
@@ -119,17 +119,17 @@ struct ListenerSettings: Sendable {
     /// The counters and caches that a listener works with.
     struct SharedResources {
         /// The listener's own limits.
-        var slots: ListenerConcurrencyLimits
+        var concurrencyLimits: ListenerConcurrencyLimits
         /// The limit on all requests of the node; nil for none.
-        var requests: SlotCounter?
+        var nodeRequestCounter: SlotCounter?
         /// The node's token buckets for rate limits.
-        var buckets: TokenBucketTable
+        var tokenBuckets: TokenBucketTable
         /// How many connections each client has, for limits on that.
-        var clients = ClientConnectionCounts()
+        var clientConnectionCounts = ClientConnectionCounts()
         /// The cache of checked passwords and tokens.
         var authCache = AuthResultCache()
         /// The node's ACME certificates, if any.
-        var issued: IssuedCertificates?
+        var issuedCertificates: IssuedCertificates?
         /// The configuration's maps; nil without any.
         var maps: CompiledMaps?
         /// The node's ban table and the exempt address ranges.
@@ -153,27 +153,31 @@ struct ListenerSettings: Sendable {
         self.loopToken = PinnedString(CDNLoopToken.prefix(node: loopIdentity, listener: listener.name))
         self.via = listener.via.map { ViaHeader($0) }
         let limits =
-            limits ?? SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
-        self.slots = limits.slots
+            limits
+            ?? SharedResources(
+                concurrencyLimits: ListenerConcurrencyLimits(listener),
+                tokenBuckets: TokenBucketTable(sets: 1)
+            )
+        self.concurrencyLimits = limits.concurrencyLimits
         let factory = limits.limiterFactory(for: listener)
         self.bans = factory.bans
-        self.arrivalLimits = L4ClientLimits(listener, factory: factory)
+        self.l4ClientLimits = L4ClientLimits(listener, factory: factory)
         let routes = try ListenerRoutes(listener, limiters: factory, limits: limits, previous: previous)
-        (self.routes, self.router, self.access, self.oidcAuthenticators) = (
-            routes, routes.router, routes.access, routes.oidcAuthenticators
+        (self.routes, self.router, self.accessPolicies, self.oidcAuthenticators) = (
+            routes, routes.router, routes.accessPolicies, routes.oidcAuthenticators
         )
         let requirements = routes.requirements
-        self.challenges = HTTPChallengeResponder(
-            limits.issued,
+        self.acmeChallengeResponder = HTTPChallengeResponder(
+            limits.issuedCertificates,
             listener: listener,
-            isRouted: requirements.routesACMEChallenges
+            hasChallengeRoute: requirements.routesACMEChallenges
         )
         self.requestLimits = ListenerRequestLimits(listener, factory: factory, limits: limits)
-        self.traces = TraceSettings(listener)
+        self.traceSettings = TraceSettings(listener)
         self.maps = limits.maps
         self.responseRules = try ResponsePolicy(listener.responseSettings, pageCache: routes.errorPages)
         self.cors = ListenerCORS(listener, requirements)
-        self.identity = IdentityNames(requirements)
+        self.identityHeaderNames = IdentityNames(requirements)
         self.streamRouter = listener.streams.map { TCPRouter($0) }
         let head = listener.limits
         self.headLimits = HeadLimits(headerSize: head.headerSize, headerCount: head.headerCount)
@@ -181,7 +185,7 @@ struct ListenerSettings: Sendable {
         self.headTimeout = listener.timeouts.head.nanoseconds
         self.bodyTimeout = listener.timeouts.body.nanoseconds
         self.idleTimeout = listener.timeouts.idle.nanoseconds
-        self.minRate = UInt64(listener.limits.minRate)
+        self.minTransferRate = UInt64(listener.limits.minRate)
         self.acceptFrom = AddressSet(listener.acceptFrom)
         self.acceptProxy = AddressSet(listener.acceptProxy)
         self.trustedProxies = AddressSet(listener.trustedProxies)
@@ -193,15 +197,15 @@ struct ListenerSettings: Sendable {
         self.isHTTP2Enabled = listener.http2
         self.http2 = HTTP2Configuration(
             requestLimits: self.headLimits,
-            streams: head.concurrentStreams,
+            maxConcurrentStreams: head.concurrentStreams,
             supportsExtendedConnect: requirements.allowsUpgrades
         )
         let handshakes = listener.tls?.handshakes ?? .defaults
         self.http3 = HTTP3Configuration(listener, limits: self.headLimits)
-        self.handshakes = (handshakes.limit, handshakes.timeout.nanoseconds)
+        self.handshakeLimits = (handshakes.limit, handshakes.timeout.nanoseconds)
         self.requestsClientCertificates = listener.tls?.clientCertificates != nil
-        self.strictTransport = listener.tls?.hsts.map { Array($0.headerValue.utf8) }
-        self.sessions = UDPSessionSettings(listener)
+        self.hstsValue = listener.tls?.hsts.map { Array($0.headerValue.utf8) }
+        self.udpSessionSettings = UDPSessionSettings(listener)
         self.tokenParameters =
             requirements.tokenParameters.isEmpty ? nil : Set(requirements.tokenParameters.map { Array($0.utf8) })
     }
@@ -210,9 +214,14 @@ struct ListenerSettings: Sendable {
 extension ListenerSettings.SharedResources {
     fileprivate func limiterFactory(for listener: Listener) -> LimiterFactory {
         let bans = self.bans.map {
-            ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, buckets: self.buckets)
+            ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, buckets: self.tokenBuckets)
         }
-        return LimiterFactory(listener: listener.name, table: self.buckets, clients: self.clients, bans: bans)
+        return LimiterFactory(
+            listener: listener.name,
+            table: self.tokenBuckets,
+            clients: self.clientConnectionCounts,
+            bans: bans
+        )
     }
 }
 
@@ -224,7 +233,9 @@ extension ListenerRequestLimits {
     ) {
         self.init(
             limits: factory.limits(listener.rateLimit, listener.clientLimit, bans: listener.bans),
-            slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)
+            concurrencyCounters: [
+                listener.maxRequests.map { _ in limits.concurrencyLimits.requests }, limits.nodeRequestCounter,
+            ].compactMap(\.self)
         )
     }
 }
@@ -237,7 +248,7 @@ extension HTTP3Configuration {
         let idle = max(listener.timeouts.idle, listener.timeouts.head) + .seconds(5)
         self.init(
             requestLimits: limits,
-            streams: listener.limits.concurrentStreams,
+            maxConcurrentStreams: listener.limits.concurrentStreams,
             timeouts: (tls.handshakes.timeout.nanoseconds, idle.nanoseconds),
             requestsClientCertificate: tls.clientCertificates != nil
         )

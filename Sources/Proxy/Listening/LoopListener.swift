@@ -13,7 +13,7 @@ final class LoopListener: @unchecked Sendable {
     var settings: ListenerSettings {
         didSet {
             self.routeCounts.replace(oldValue.routes, by: self.settings.routes)
-            self.identityHeaders = self.settings.identity.map { IdentityHeaders($0.hidden) }
+            self.identityHeaders = self.settings.identityHeaderNames.map { IdentityHeaders($0.stripped) }
         }
     }
     /// The configuration's maps; nil without any.
@@ -29,19 +29,19 @@ final class LoopListener: @unchecked Sendable {
     var metrics = ListenerMetrics()
     var routeCounts = RouteCounts()
     /// Whether requests are written to the access log; false for subrequests.
-    var isLogged = true
-    var handshakes = HandshakeQueue()
+    var writesAccessLog = true
+    var handshakeQueue = HandshakeQueue()
     /// The counters of a TCP listener.
     var streamCounters = StreamCounters()
     /// The CAs that client certificates must currently chain to.
-    var trust: ClientTrust?
+    var clientTrust: ClientTrust?
     /// Incremented to make existing connections close after their next response.
     var trustGeneration: UInt32 = 0
 
     init(_ settings: ListenerSettings) {
         self.settings = settings
-        self.trust = settings.tls?.clientTrust
-        self.identityHeaders = settings.identity.map { IdentityHeaders($0.hidden) }
+        self.clientTrust = settings.tls?.clientTrust
+        self.identityHeaders = settings.identityHeaderNames.map { IdentityHeaders($0.stripped) }
     }
 
     var name: String { self.settings.name }
@@ -49,7 +49,7 @@ final class LoopListener: @unchecked Sendable {
     /// The listener's metrics, including per-route counts.
     var reportedMetrics: ListenerMetrics {
         var metrics = self.metrics
-        metrics.routes = self.routeCounts.all(of: self.settings.routes)
+        metrics.requestsByRoute = self.routeCounts.all(of: self.settings.routes)
         return metrics
     }
 }
@@ -59,16 +59,16 @@ extension LoopListener {
     func rejects(_ peer: IPAddress?) -> Bool {
         let isAccepted = self.settings.acceptFrom.isEmpty || self.settings.acceptFrom.contains(peer)
         guard !isAccepted || self.settings.bans?.rejectsConnection(peer) == true else { return false }
-        self.metrics.reasons[Int((isAccepted ? LocalResponseReason.banned : .notAccepted).rawValue)] &+= 1
+        self.metrics.errorsByReason[Int((isAccepted ? LocalResponseReason.banned : .notAccepted).rawValue)] &+= 1
         return true
     }
 
     /// Returns a copy for subrequests with the given router and no limits, authentication or error pages.
-    func copy(with router: Router) -> LoopListener {
+    func subrequestCopy(with router: Router) -> LoopListener {
         var settings = self.settings
         settings.router = router
-        settings.access = []
-        settings.identity = nil
+        settings.accessPolicies = []
+        settings.identityHeaderNames = nil
         settings.cors = nil
         settings.requestLimits = nil
         settings.bans = nil
@@ -87,8 +87,8 @@ extension LoopListener {
     /// They may stay if client certificates are no longer required.
     func updateClientTrust() {
         let current = self.settings.tls?.clientTrust
-        guard current != self.trust else { return }
-        self.trust = current
+        guard current != self.clientTrust else { return }
+        self.clientTrust = current
         if current != nil { self.trustGeneration &+= 1 }
     }
 }

@@ -14,7 +14,7 @@ struct OpenListener: Sendable {
     /// The listener's configuration.
     ///
     /// Use ``name`` for its name.
-    var configured: Listener
+    var configuration: Listener
     var isInherited: Bool
     /// The address it is bound to, with the port that the kernel chose.
     var address: SocketAddress
@@ -22,7 +22,7 @@ struct OpenListener: Sendable {
     var tls: ListenerTLS?
     var routes: ListenerRoutes
     /// The connection and request limits, shared by all sockets of one listener.
-    var slots: ListenerConcurrencyLimits
+    var concurrencyLimits: ListenerConcurrencyLimits
     /// Nil once the listener has been stopped.
     var acceptor: (any ConnectionAcceptor)?
     /// One dispatcher per event loop.
@@ -59,17 +59,17 @@ extension ProxyServer {
     /// nothing open.
     func bind(_ listener: Listener, beside retiring: RetiringSockets = RetiringSockets()) throws -> [BoundListener] {
         var bound: [BoundListener] = []
-        let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued) }
-        let slots = ListenerConcurrencyLimits(listener)
+        let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issuedCertificates) }
+        let concurrencyLimits = ListenerConcurrencyLimits(listener)
         let isUDP = listener.sessions != nil
         let kind: InheritedSocket.Kind = isUDP ? .datagram : .stream
         do {
-            for inherited in self.inherited where inherited.isFor(listener) {
+            for inherited in self.inheritedSockets where inherited.matches(listener) {
                 bound.append(
                     try self.makeBoundListener(
                         listener,
                         tls: tls,
-                        slots: slots,
+                        concurrencyLimits: concurrencyLimits,
                         on: try ListeningSocket.adopt(inherited)
                     )
                 )
@@ -83,7 +83,9 @@ extension ProxyServer {
                     )
                 }
                 let (socket, quic) = try self.openSockets(of: listener, at: address, beside: retiring)
-                bound.append(try self.makeBoundListener(listener, tls: tls, slots: slots, on: socket))
+                bound.append(
+                    try self.makeBoundListener(listener, tls: tls, concurrencyLimits: concurrencyLimits, on: socket)
+                )
                 bound[0].quic = quic
             } else {
                 bound[0].quic = try self.bindQUIC(for: listener, at: bound[0].socket.localAddress, isInherited: true)
@@ -119,7 +121,7 @@ extension ProxyServer {
     private func makeBoundListener(
         _ listener: Listener,
         tls: ListenerTLS?,
-        slots: ListenerConcurrencyLimits,
+        concurrencyLimits: ListenerConcurrencyLimits,
         on socket: ListeningSocket
     ) throws -> BoundListener {
         do {
@@ -128,8 +130,8 @@ extension ProxyServer {
                 listener,
                 fallbackHost: host,
                 tls: tls,
-                limits: self.limits(slots),
-                loopIdentity: self.loopIdentity
+                limits: self.sharedResources(concurrencyLimits),
+                loopIdentity: self.cdnLoopID
             )
             return BoundListener(listener: listener, socket: socket, settings: settings)
         } catch {
@@ -142,8 +144,8 @@ extension ProxyServer {
     func open(_ bound: BoundListener) async throws -> OpenListener {
         let text = Endpoint(bound.socket.localAddress).text
         do {
-            let dispatchers = try await self.dispatchers(of: bound)
-            let acceptor = try await self.acceptor(of: bound, dispatchers: dispatchers)
+            let dispatchers = try await self.makeDispatchers(of: bound)
+            let acceptor = try await self.startAcceptor(of: bound, dispatchers: dispatchers)
             let metadata: Logger.Metadata = ["listener": "\(bound.listener.name)", "address": "\(text)"]
             self.logger.notice("listening", metadata: metadata)
             if bound.socket.isFreeBound {
@@ -151,12 +153,12 @@ extension ProxyServer {
             }
             return OpenListener(
                 name: bound.listener.name,
-                configured: bound.listener,
+                configuration: bound.listener,
                 isInherited: bound.socket.isInherited,
                 address: bound.socket.localAddress,
                 tls: bound.settings.tls,
                 routes: bound.settings.routes,
-                slots: bound.settings.slots,
+                concurrencyLimits: bound.settings.concurrencyLimits,
                 acceptor: acceptor,
                 dispatchers: dispatchers,
                 quic: await self.startQUIC(bound.quic, of: bound.listener.name, dispatchers: dispatchers)
@@ -168,7 +170,7 @@ extension ProxyServer {
     }
 
     /// Adds the listener to all event loops.
-    private func dispatchers(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
+    private func makeDispatchers(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
         var dispatchers: [ConnectionDispatcher] = []
         for worker in self.workers {
             let dispatcher = ConnectionDispatcher(worker: worker, listener: LoopListener(bound.settings))
@@ -178,11 +180,11 @@ extension ProxyServer {
         return dispatchers
     }
 
-    private func acceptor(of bound: BoundListener, dispatchers: [ConnectionDispatcher]) async throws
+    private func startAcceptor(of bound: BoundListener, dispatchers: [ConnectionDispatcher]) async throws
         -> any ConnectionAcceptor
     {
         let errorLogger = AcceptErrorLogger(listener: bound.listener.name, logger: self.logger)
-        if let sessions = bound.settings.sessions {
+        if let sessions = bound.settings.udpSessionSettings {
             return try await DatagramAcceptor.start(
                 bound,
                 settings: sessions,
@@ -194,8 +196,8 @@ extension ProxyServer {
             return try InheritedAcceptor.start(
                 bound.socket,
                 dispatchers: dispatchers,
-                slots: bound.settings.slots.connections,
-                shared: self.cluster.accepting,
+                slots: bound.settings.concurrencyLimits.connections,
+                acceptState: self.cluster.acceptState,
                 errorLogger: errorLogger
             )
         }
@@ -212,7 +214,7 @@ extension ProxyServer {
 
 extension InheritedSocket {
     /// Whether the socket's name and type match a listener.
-    func isFor(_ listener: Listener) -> Bool {
+    func matches(_ listener: Listener) -> Bool {
         self.name == listener.socket && self.kind == (listener.sessions == nil ? .stream : .datagram)
     }
 }

@@ -13,10 +13,10 @@ struct RouteCounts {
 
     /// Resets the counts of groups that were recompiled or renumbered, since reports identify routes by number.
     mutating func replace(_ old: ListenerRoutes, by new: ListenerRoutes) {
-        self.counts.removeLast(max(0, self.counts.count - new.layout.starts.count))
+        self.counts.removeLast(max(0, self.counts.count - new.layout.routeOffsets.count))
         for group in self.counts.indices
         where old.router.groups[group] !== new.router.groups[group]
-            || old.layout.starts[group] != new.layout.starts[group]
+            || old.layout.routeOffsets[group] != new.layout.routeOffsets[group]
         {
             self.counts[group] = []
         }
@@ -25,7 +25,7 @@ struct RouteCounts {
     /// Returns the counts indexed by position among all routes.
     func all(of routes: ListenerRoutes) -> [UInt64] {
         var all: [UInt64] = []
-        for (start, counts) in zip(routes.layout.starts, self.counts) where !counts.isEmpty {
+        for (start, counts) in zip(routes.layout.routeOffsets, self.counts) where !counts.isEmpty {
             all += repeatElement(0, count: max(0, start + counts.count - all.count))
             all.replaceSubrange(start..<start + counts.count, with: counts)
         }

@@ -17,11 +17,11 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     private let listener: LoopListener
     private let dispatchers: [ConnectionDispatcher]
     private let errorLogger: AcceptErrorLogger
-    private var next = 0
+    private var nextDispatcherIndex = 0
     /// Whether the socket is registered with epoll.
     private var isWatching = false
     private var isClosed = false
-    private let broken = Atomic(false)
+    private let hasFailed = Atomic(false)
 
     private init(
         _ socket: ListeningSocket,
@@ -46,7 +46,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         dispatchers: [ConnectionDispatcher],
         errorLogger: AcceptErrorLogger
     ) async throws -> SocketAcceptor {
-        let loop = first.worker.sockets
+        let loop = first.worker.socketLoop
         let acceptor = SocketAcceptor(
             socket,
             loop: loop,
@@ -66,7 +66,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     /// Whether the socket has failed permanently.
     ///
     /// Readable from any thread.
-    var isBroken: Bool { self.broken.load(ordering: .relaxed) }
+    var isBroken: Bool { self.hasFailed.load(ordering: .relaxed) }
 
     // MARK: Accepting
 
@@ -78,7 +78,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.isWatching else { return }
         // Querying the backlog is cheaper than a failed accept, which costs a tenth of a short request.
-        let waiting = StreamSocket.waitingConnections(in: self.socket.descriptor)
+        let waiting = StreamSocket.acceptQueueLength(in: self.socket.descriptor)
         self.accept(
             atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.maxAcceptsPerIteration)
         )
@@ -86,7 +86,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
 
     /// Accepts up to `count` connections, within the connection limit.
     private func accept(atMost count: Int) {
-        let slots = self.listener.settings.slots.connections
+        let slots = self.listener.settings.concurrencyLimits.connections
         for _ in 0..<count where !self.isBroken {
             guard slots.available > 0 else {
                 self.pauseUntilAvailable(in: slots)
@@ -97,7 +97,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
                 if self.isClosed { ListeningSocket.setMinimumTTL(0, on: connection.socket) }
                 self.dispatch(connection, of: slots)
             } catch {
-                self.failed(error)
+                self.handleAcceptError(error)
                 if !self.isWatching { return }
             }
         }
@@ -109,21 +109,21 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
             slots.acquire()
             whenClosed = { slots.release() }
         }
-        self.dispatchers[self.next].dispatch(connection, whenClosed: whenClosed)
-        self.next = (self.next + 1) % self.dispatchers.count
+        self.dispatchers[self.nextDispatcherIndex].dispatch(connection, whenClosed: whenClosed)
+        self.nextDispatcherIndex = (self.nextDispatcherIndex + 1) % self.dispatchers.count
     }
 
-    private func failed(_ failure: IOError) {
+    private func handleAcceptError(_ failure: IOError) {
         self.listener.metrics.acceptFailures &+= 1
         switch failure.errnoCode {
         case EBADF, EINVAL, ENOTSOCK, EOPNOTSUPP:
             self.unwatch()
-            self.broken.store(true, ordering: .relaxed)
-            self.errorLogger.closed()
+            self.hasFailed.store(true, ordering: .relaxed)
+            self.errorLogger.logSocketClosed()
         case let code where IOError.exhaustionCodes.contains(code):
-            self.errorLogger.failed(failure)
+            self.errorLogger.logFailure(failure)
             self.unwatch()
-            self.loop.scheduleTask(in: Self.retryDelay) { self.watchAgain() }
+            self.loop.scheduleTask(in: Self.retryDelay) { self.resumeAccepting() }
         default:
             // A client that disconnects before it is accepted is not an error.
             break
@@ -133,7 +133,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     /// Leaves new connections in the kernel's backlog until a slot is free.
     private func pauseUntilAvailable(in slots: ConnectionSlots) {
         self.unwatch()
-        slots.whenAvailable { self.loop.execute { self.watchAgain() } }
+        slots.whenAvailable { self.loop.execute { self.resumeAccepting() } }
     }
 
     private func watch() -> Bool {
@@ -148,10 +148,10 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         self.loop.unwatch(self.socket.descriptor)
     }
 
-    private func watchAgain() {
+    private func resumeAccepting() {
         guard !self.isClosed, !self.isBroken else { return }
         // Registration can fail for lack of memory, so retry later.
-        if !self.watch() { self.loop.scheduleTask(in: Self.retryDelay) { self.watchAgain() } }
+        if !self.watch() { self.loop.scheduleTask(in: Self.retryDelay) { self.resumeAccepting() } }
     }
 
     // MARK: Shutdown (any thread)

@@ -12,7 +12,7 @@ final class AccessLog: Sendable {
     /// Nil for the JSON format.
     let template: AccessLogTemplate?
     /// Whether secrets in URLs are redacted by ``URLRedactor``.
-    let redacts: Bool
+    let redactsURLs: Bool
     /// The maximum line length in bytes, including the line feed.
     let maxLineLength: Int
     private let maxMessageSize: Int?
@@ -30,11 +30,11 @@ final class AccessLog: Sendable {
         }
         self.destination = log.access
         self.format = log.accessFormat
-        self.redacts = log.redactsAccessLog
+        self.redactsURLs = log.redactsAccessLog
         let kept = previous?.destination == log.access ? previous?.output : nil
-        self.output = kept ?? LogOutput(destination, bytesMax: Self.maxQueuedBytes, counts: counts)
+        self.output = kept ?? LogOutput(destination, maxBytes: Self.maxQueuedBytes, counts: counts)
         self.maxMessageSize = log.maxMessageSize
-        self.maxLineLength = destination.lineMax(log.maxMessageSize)
+        self.maxLineLength = destination.maxLine(log.maxMessageSize)
         self.template =
             if case .template(let template) = log.accessFormat {
                 AccessLogTemplate(template, redacts: log.redactsAccessLog, isStdout: log.access == .stdout)
@@ -45,7 +45,7 @@ final class AccessLog: Sendable {
 
     /// Whether a configuration specifies this same log.
     func matches(_ log: Configuration.Log) -> Bool {
-        self.destination == log.access && self.format == log.accessFormat && self.redacts == log.redactsAccessLog
+        self.destination == log.access && self.format == log.accessFormat && self.redactsURLs == log.redactsAccessLog
             && self.maxMessageSize == log.maxMessageSize
     }
 }

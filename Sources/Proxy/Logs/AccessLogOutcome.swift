@@ -14,7 +14,7 @@ struct AccessLogOutcome {
     /// The last backend; nil when there was none.
     var backend: SharedBackend?
     var reason: LocalResponseReason?
-    var end: UDPSessionEndReason?
+    var udpEndReason: UDPSessionEndReason?
     var errorDetail: InvalidResponseError?
     var failedAttempts = ""
     var trace: TraceContext?
@@ -22,13 +22,13 @@ struct AccessLogOutcome {
     var bytes: (in: UInt64, out: UInt64) = (0, 0)
     var datagrams: (in: Int, out: Int)?
     // Nanoseconds since the start, or nil if the event did not occur.
-    var sent: UInt64?
-    var responseStarted: UInt64?
-    var connected: UInt64?
-    var total: UInt64 = 0
+    var timeToRequestSent: UInt64?
+    var timeToFirstByte: UInt64?
+    var timeToConnect: UInt64?
+    var totalDuration: UInt64 = 0
 
     /// Formats a value, or returns nil if it is absent.
-    func text(_ value: Template.LogVariable) -> String? {
+    func format(_ value: Template.LogVariable) -> String? {
         switch value {
         case .user: self.user.isEmpty ? nil : self.user
         case .status: self.status == 0 ? nil : "\(self.status)"
@@ -36,7 +36,7 @@ struct AccessLogOutcome {
         case .pool: self.pool?.settings.name
         case .backend: self.backend?.name
         case .error: self.reason.map { "\($0.errorType)" }
-        case .reason: self.reason.map { "\($0.name)" } ?? self.end.map { "\($0.name)" }
+        case .reason: self.reason.map { "\($0.name)" } ?? self.udpEndReason.map { "\($0.name)" }
         case .cause: self.errorDetail?.message
         case .failedAttempts: self.failedAttempts.isEmpty ? nil : self.failedAttempts
         case .retries: "\(self.retries)"
@@ -46,14 +46,14 @@ struct AccessLogOutcome {
         case .bytesOut: "\(self.bytes.out)"
         case .datagramsIn: self.datagrams.map { "\($0.in)" }
         case .datagramsOut: self.datagrams.map { "\($0.out)" }
-        case .sentTime: self.sent.map(Self.milliseconds)
-        case .responseStartTime: self.responseStarted.map(Self.milliseconds)
-        case .connectedTime: self.connected.map(Self.milliseconds)
-        case .totalTime: Self.milliseconds(self.total)
+        case .sentTime: self.timeToRequestSent.map(Self.formatMilliseconds)
+        case .responseStartTime: self.timeToFirstByte.map(Self.formatMilliseconds)
+        case .connectedTime: self.timeToConnect.map(Self.formatMilliseconds)
+        case .totalTime: Self.formatMilliseconds(self.totalDuration)
         // Dividing by 1,000 lets the millisecond formatter produce seconds.
-        case .sentSeconds: self.sent.map { Self.milliseconds($0 / 1_000) }
-        case .responseStartSeconds: self.responseStarted.map { Self.milliseconds($0 / 1_000) }
-        case .totalSeconds: Self.milliseconds(self.total / 1_000)
+        case .sentSeconds: self.timeToRequestSent.map { Self.formatMilliseconds($0 / 1_000) }
+        case .responseStartSeconds: self.timeToFirstByte.map { Self.formatMilliseconds($0 / 1_000) }
+        case .totalSeconds: Self.formatMilliseconds(self.totalDuration / 1_000)
         // Written when the request begins.
         case .time, .listener, .client, .method, .target, .protocol, .userAgent, .referer, .tlsVersion, .serverName,
             .request, .commonLogTime:
@@ -61,7 +61,7 @@ struct AccessLogOutcome {
         }
     }
 
-    private static func milliseconds(_ nanoseconds: UInt64) -> String {
+    private static func formatMilliseconds(_ nanoseconds: UInt64) -> String {
         let microseconds = nanoseconds / 1_000
         let fraction = "\(1_000 + microseconds % 1_000)".dropFirst()
         return "\(microseconds / 1_000).\(fraction)"

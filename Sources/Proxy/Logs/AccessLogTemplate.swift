@@ -225,7 +225,7 @@ struct AccessLogTemplate: Sendable {
             }
             output += fallback
         case .outcomeValue(let value, let fallback):
-            if var text = outcome.text(value) {
+            if var text = outcome.format(value) {
                 // Common Log Format parsers treat a space as the end of the user name.
                 let escapesSpaces = value == .user && !self.isJSON
                 text.withUTF8 { self.write(UnsafeRawBufferPointer($0), escapesSpaces: escapesSpaces, to: &output) }
@@ -259,7 +259,7 @@ struct AccessLogTemplate: Sendable {
     private func write(_ bytes: UnsafeRawBufferPointer, escapesSpaces: Bool = false, to output: inout [UInt8]) {
         if escapesSpaces, let space = bytes.firstIndex(of: UInt8(ascii: " ")) {
             self.write(UnsafeRawBufferPointer(rebasing: bytes[..<space]), to: &output)
-            output += EscapedByte.text(bytes[space])
+            output += EscapedByte.hex(bytes[space])
             self.write(UnsafeRawBufferPointer(rebasing: bytes[(space + 1)...]), escapesSpaces: true, to: &output)
             return
         }
@@ -267,14 +267,14 @@ struct AccessLogTemplate: Sendable {
         if self.escapesPriorityPrefix, rest.first == UInt8(ascii: "<"),
             output.isEmpty || output.last == UInt8(ascii: "\n")
         {
-            output += EscapedByte.text(UInt8(ascii: "<"))
+            output += EscapedByte.hex(UInt8(ascii: "<"))
             rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst())
         }
         while true {
             let plain = rest.unescapedPrefixLength
             output.append(contentsOf: rest[..<plain])
             guard plain < rest.count else { return }
-            output += self.isJSON ? EscapedByte.json(rest[plain]) : EscapedByte.text(rest[plain])
+            output += self.isJSON ? EscapedByte.json(rest[plain]) : EscapedByte.hex(rest[plain])
             rest = UnsafeRawBufferPointer(rebasing: rest[(plain + 1)...])
         }
     }

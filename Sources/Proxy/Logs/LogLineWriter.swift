@@ -83,13 +83,13 @@ enum EscapedByte {
     /// Returns the JSON escape.
     static func json(_ byte: UInt8) -> [UInt8] {
         if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { return [UInt8(ascii: "\\"), byte] }
-        return Array("\\u00".utf8) + self.digits(byte)
+        return Array("\\u00".utf8) + self.hexDigits(byte)
     }
 
     /// Returns the hex escape used in Apache and nginx logs.
-    static func text(_ byte: UInt8) -> [UInt8] { Array("\\x".utf8) + self.digits(byte) }
+    static func hex(_ byte: UInt8) -> [UInt8] { Array("\\x".utf8) + self.hexDigits(byte) }
 
-    private static func digits(_ byte: UInt8) -> [UInt8] {
+    private static func hexDigits(_ byte: UInt8) -> [UInt8] {
         [byte >> 4, byte & 0xF].map { $0 < 10 ? UInt8(ascii: "0") + $0 : UInt8(ascii: "a") + $0 - 10 }
     }
 }
@@ -101,7 +101,7 @@ extension UnsafeRawBufferPointer {
         // Check eight bytes at a time. False positives only fall back to the byte loop; there are no false negatives.
         while offset + 8 <= self.count {
             let word = self.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-            guard !Self.hasSpecial(word) else { break }
+            guard !Self.mayNeedEscaping(word) else { break }
             offset += 8
         }
         while offset < self.count, Self.isPlain(self[offset]) { offset += 1 }
@@ -113,7 +113,7 @@ extension UnsafeRawBufferPointer {
     }
 
     @inline(__always)
-    private static func hasSpecial(_ word: UInt64) -> Bool {
+    private static func mayNeedEscaping(_ word: UInt64) -> Bool {
         let ones: UInt64 = 0x0101_0101_0101_0101
         let quote = word ^ (ones &* UInt64(UInt8(ascii: "\"")))
         let backslash = word ^ (ones &* UInt64(UInt8(ascii: "\\")))

@@ -29,7 +29,7 @@ final class LoopAccessLog: @unchecked Sendable {
     // MARK: A request's line
 
     /// Begins a line, with the time, the client and the listener.
-    func begin(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientTLSInfo)? = nil) {
+    func beginLine(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientTLSInfo)? = nil) {
         let milliseconds = self.clock.update()
         guard self.template == nil else {
             self.beginTemplate(&line, milliseconds, client: client, listener: listener, tls: tls)
@@ -65,7 +65,7 @@ final class LoopAccessLog: @unchecked Sendable {
         self.template?.begin(
             &line,
             time: "\(self.clock.timestamp).\("\(1_000 + milliseconds)".dropFirst())Z",
-            commonTime: self.clock.commonTimestamp,
+            commonTime: self.clock.commonLogTimestamp,
             client: client,
             listener: listener,
             tls: tls
@@ -120,7 +120,7 @@ final class LoopAccessLog: @unchecked Sendable {
     }
 
     private func write(url: UnsafeRawBufferPointer, hasQuery: Bool = true, to line: inout ByteBuffer) {
-        if hasQuery, self.log.redacts {
+        if hasQuery, self.log.redactsURLs {
             URLRedactor.forEachSlice(of: url) { line.writeEscaped($0) }
         } else {
             line.writeEscaped(url)
@@ -135,7 +135,7 @@ final class LoopAccessLog: @unchecked Sendable {
     }
 
     /// Completes the line with the exchange's result and appends it to the batch.
-    func end(
+    func finishLine(
         _ line: inout ByteBuffer,
         record: ExchangeRecord,
         user: String = "",
@@ -148,7 +148,7 @@ final class LoopAccessLog: @unchecked Sendable {
         requestBytes: UInt64,
         now: UInt64
     ) {
-        let total = now &- record.started
+        let total = now &- record.startedAt
         if let template = self.template {
             let outcome = AccessLogOutcome(
                 user: user,
@@ -162,9 +162,9 @@ final class LoopAccessLog: @unchecked Sendable {
                 trace: trace,
                 retries: record.retries,
                 bytes: (requestBytes, record.bytesOut),
-                sent: record.elapsed(of: record.sent),
-                responseStarted: record.elapsed(of: record.responseStarted),
-                total: total
+                timeToRequestSent: record.elapsed(of: record.sentAt),
+                timeToFirstByte: record.elapsed(of: record.responseStartedAt),
+                totalDuration: total
             )
             self.append(line, template, outcome)
             return
@@ -209,11 +209,11 @@ final class LoopAccessLog: @unchecked Sendable {
             writer.write(requestBytes)
             writer.write(",\"bytes_out\":")
             writer.write(record.bytesOut)
-            if let sent = record.elapsed(of: record.sent) {
+            if let sent = record.elapsed(of: record.sentAt) {
                 writer.write(",\"sent_ms\":")
                 writer.write(milliseconds: sent)
             }
-            if let answered = record.elapsed(of: record.responseStarted) {
+            if let answered = record.elapsed(of: record.responseStartedAt) {
                 writer.write(",\"answered_ms\":")
                 writer.write(milliseconds: answered)
             }

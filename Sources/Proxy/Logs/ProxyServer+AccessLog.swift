@@ -39,14 +39,14 @@ extension ProxyServer {
     package func openAccessLog(for configuration: Configuration) async throws -> @Sendable () async -> Void {
         let current = self.accessLogs.withLockedValue { $0.current }
         if let current, current.matches(configuration.log) { return {} }
-        let log = AccessLog(configuration.log, previous: current, counts: self.accessLogCounts)
+        let log = AccessLog(configuration.log, previous: current, counts: self.accessLogLosses)
         if let log, log.output !== current?.output, let problem = await log.output.waitUntilOpen() {
             throw AccessLogFailure(reason: problem)
         }
-        return { await self.use(log) }
+        return { await self.switchAccessLog(log) }
     }
 
-    private func use(_ log: AccessLog?) async {
+    private func switchAccessLog(_ log: AccessLog?) async {
         self.accessLogs.withLockedValue { logs in
             if let current = logs.current { logs.previous.append(current) }
             logs.current = log
@@ -75,7 +75,7 @@ extension ProxyServer {
     package func reportAccessLogProblems() { self.reportAccessLogProblems(isEnd: false) }
 
     private func reportAccessLogProblems(isEnd: Bool) {
-        let losses = self.accessLogCounts.current
+        let losses = self.accessLogLosses.current
         let (problem, hasChanged, lost) = self.accessLogs.withLockedValue { logs -> (String?, Bool, UInt64) in
             logs.closeUnused()
             let problem = logs.current?.output.errorMessage

@@ -19,9 +19,9 @@ final class Worker: @unchecked Sendable {
     let connector: Connector
     let parser = HeadParser()
     /// Memory that HTTP/2 connections share.
-    let frames = HTTP2SharedBuffers()
+    let http2Buffers = HTTP2SharedBuffers()
     /// The budget for finding the route of one request; reused for the next.
-    let scanBudget = MatchBudget()
+    let matchBudget = MatchBudget()
     var random: FastGenerator
     var buffers = BufferPool()
     /// Buffers for response heads and small bodies.
@@ -32,14 +32,14 @@ final class Worker: @unchecked Sendable {
     /// The access log for new exchanges, if any.
     private(set) var accessLog: LoopAccessLog?
     let errorResponses: ErrorResponseWriter
-    let files = PerIterationFileCache()
-    let requests = RequestRecorder()
+    let fileCache = PerIterationFileCache()
+    let requestRecorder = RequestRecorder()
     var spans = LoopSpans()
     /// The loop's UDP state; nil in tests without real sockets.
     let datagrams: LoopDatagrams?
-    var sockets: SocketLoop { self.realDatagrams.loop }
-    var packets: PacketSender { self.realDatagrams.packets }
-    private var realDatagrams: LoopDatagrams {
+    var socketLoop: SocketLoop { self.requiredDatagrams.loop }
+    var packetSender: PacketSender { self.requiredDatagrams.packetSender }
+    private var requiredDatagrams: LoopDatagrams {
         guard let datagrams = self.datagrams else { preconditionFailure("this worker has no sockets") }
         return datagrams
     }
@@ -48,28 +48,30 @@ final class Worker: @unchecked Sendable {
     /// Whether shutdown has closed all connections.
     private(set) var isStopped = false
     /// A linked list of all HTTP/1 client connections and all HTTP/2 and HTTP/3 streams, newest first.
-    private var connections: ClientConnection?
+    private var firstConnection: ClientConnection?
     /// Idle exchange objects for reuse.
     private var spareExchanges: [Exchange] = []
     /// All HTTP/2 and HTTP/3 client connections.
-    private var multiplexed: [ObjectIdentifier: any MultiplexedClientConnection] = [:]
+    private var multiplexedConnections: [ObjectIdentifier: any MultiplexedClientConnection] = [:]
     private(set) var connectionCount = 0
     /// The node's client connection limit and this loop's rejection counts.
-    var clients = ClientCapacity()
+    var clientCapacity = ClientCapacity()
     /// HTTP/2 and HTTP/3 abuse that has not been logged yet.
-    var abuses = AbuseLogBuffer()
+    var abuseLog = AbuseLogBuffer()
     /// TCP and UDP limit rejections that have not been logged yet.
     var rejectedClients = RejectedClientLog()
     /// The streams of tcp listeners.
-    let streams = TCPStreamList()
+    let tcpStreams = TCPStreamList()
     /// The number of exchanges and streams in progress.
     var exchangeCount = 0
     /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
-    var extraConnections = 0
+    var surplusIdleConnectionCount = 0
     /// Whether another extra connection would leave enough descriptors for clients.
-    var mayKeepExtra: Bool { self.extraConnections < self.clients.slots.available / self.loopCount }
+    var canKeepSurplusConnection: Bool {
+        self.surplusIdleConnectionCount < self.clientCapacity.connectionCounter.available / self.loopCount
+    }
     /// The request bytes buffered on this loop, such as for body routing and mirroring.
-    var bufferedBytes = 0 { didSet { self.bufferBudget.change(by: self.bufferedBytes - oldValue) } }
+    var bufferedBytes = 0 { didSet { self.bufferBudget.adjust(by: self.bufferedBytes - oldValue) } }
     /// The total across all event loops.
     private(set) var bufferBudget = RequestBufferBudget()
     /// Beyond this limit, mirroring stops and requests that need more buffering for routing get 503.
@@ -77,8 +79,8 @@ final class Worker: @unchecked Sendable {
     var canBuffer: Bool { self.bufferedBytes < Self.maxBufferedBytes }
     /// Whether bodies that could be streamed may be buffered.
     var canBufferOptionally: Bool { self.canBuffer && self.bufferBudget.hasRoom }
-    private(set) lazy var compression = CompressionScheduler(eventLoop: self.eventLoop)
-    private var peers: [Worker] = []
+    private(set) lazy var compressionScheduler = CompressionScheduler(eventLoop: self.eventLoop)
+    private var allWorkers: [Worker] = []
     private var clock = WallClock()
 
     init(
@@ -103,19 +105,19 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Sets the list of all workers, by index, so that this one can wake requests queued on the others.
-    func setPeers(_ peers: [Worker]) {
-        self.peers = peers
-        if let first = peers.first { self.bufferBudget = first.bufferBudget }
+    func setPeers(_ allWorkers: [Worker]) {
+        self.allWorkers = allWorkers
+        if let first = allWorkers.first { self.bufferBudget = first.bufferBudget }
     }
 
     /// The monotonic time in nanoseconds.
     var now: UInt64 { self.monotonicClock.now }
 
     /// The number of event loops in the node.
-    var loopCount: Int { max(1, self.peers.count) }
+    var loopCount: Int { max(1, self.allWorkers.count) }
 
     /// The number of open client connections and UDP sessions.
-    var clientCount: Int { self.connectionCount + self.streams.count + (self.datagrams?.sessionCount ?? 0) }
+    var clientCount: Int { self.connectionCount + self.tcpStreams.count + (self.datagrams?.sessionCount ?? 0) }
 
     /// Replaces the pools together with the listener settings, whose routes refer to pools by index.
     ///
@@ -148,7 +150,7 @@ final class Worker: @unchecked Sendable {
         }
         for (name, pool) in old { pool.retire(successor: new[name]) }
         for pool in new.values { pool.failOverFromDownBackends() }
-        if !old.isEmpty { self.streams.apply(new) }
+        if !old.isEmpty { self.tcpStreams.apply(new) }
         let filePools = Array(self.pools.prefix { $0.shared.pool.origin == nil })
         for listener in self.listeners { listener.streamCounters.prune(filePools) }
     }
@@ -158,7 +160,7 @@ final class Worker: @unchecked Sendable {
 
     func add(_ listener: LoopListener) {
         listener.pools = self.pools
-        listener.loadMaps(budget: self.scanBudget)
+        listener.loadMaps(budget: self.matchBudget)
         self.listeners.append(listener)
     }
 
@@ -174,11 +176,11 @@ final class Worker: @unchecked Sendable {
             // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
             if (listener.settings.streamRouter == nil) != (new.streamRouter == nil) { listener.trustGeneration &+= 1 }
             listener.settings = new
-            listener.loadMaps(budget: self.scanBudget)
+            listener.loadMaps(budget: self.matchBudget)
             listener.updateClientTrust()
             listener.pools = self.pools
         }
-        self.listeners.removeAll { $0.isRemoved && $0.metrics.connections == 0 }
+        self.listeners.removeAll { $0.isRemoved && $0.metrics.openConnections == 0 }
     }
 
     /// Switches to another access log.
@@ -190,7 +192,7 @@ final class Worker: @unchecked Sendable {
         self.accessLog = log.map { LoopAccessLog($0) }
         guard let previous else { return }
         previous.retire()
-        var connection = self.connections
+        var connection = self.firstConnection
         while let current = connection {
             connection = current.nextConnection
             guard let exchange = current.exchange, exchange.logLine != nil else { continue }
@@ -207,8 +209,8 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Retires connections to a backend's old address after it changes.
-    func backendMoved(_ backend: SharedBackend, of shared: SharedPool) {
-        self.datagrams?.backendMoved(backend, now: self.now)
+    func backendAddressesChanged(_ backend: SharedBackend, of shared: SharedPool) {
+        self.datagrams?.backendAddressesChanged(backend, now: self.now)
         guard let pool = self.pool(of: shared) else { return }
         for loopBackend in pool.usedBackends where loopBackend.shared === backend {
             pool.invalidateConnections(to: loopBackend)
@@ -220,7 +222,7 @@ final class Worker: @unchecked Sendable {
         guard let pool = self.pool(of: shared), !pool.settings.isHTTP2,
             let loopBackend = pool.backends.first(where: { $0.shared === backend })
         else { return 0 }
-        let count = loopBackend.idle.count + loopBackend.idleMirrors.count
+        let count = loopBackend.idleConnections.count + loopBackend.idleMirrorConnections.count
         pool.closeIdle(loopBackend)
         return count
     }
@@ -236,8 +238,8 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Lets another loop offer free slots to its waiting requests.
-    func wakeWaiting(_ shared: SharedPool, loop: Int) {
-        let other = self.peers[loop]
+    func wakeQueuedRequests(_ shared: SharedPool, loop: Int) {
+        let other = self.allWorkers[loop]
         other.eventLoop.execute { other.pool(of: shared)?.serveQueueOrWakePeer() }
     }
 
@@ -272,9 +274,9 @@ final class Worker: @unchecked Sendable {
     // MARK: Client connections
 
     func add(_ connection: ClientConnection) {
-        connection.nextConnection = self.connections
-        self.connections?.previousConnection = connection
-        self.connections = connection
+        connection.nextConnection = self.firstConnection
+        self.firstConnection?.previousConnection = connection
+        self.firstConnection = connection
         if connection.stream == nil { self.connectionOpened() }
     }
 
@@ -283,7 +285,7 @@ final class Worker: @unchecked Sendable {
         let next = connection.nextConnection
         connection.previousConnection = nil
         connection.nextConnection = nil
-        if let previous { previous.nextConnection = next } else { self.connections = next }
+        if let previous { previous.nextConnection = next } else { self.firstConnection = next }
         next?.previousConnection = previous
         if connection.stream == nil { self.connectionClosed() }
     }
@@ -291,52 +293,52 @@ final class Worker: @unchecked Sendable {
     /// Returns a pooled or new exchange for a connection's next request.
     func takeExchange(for connection: ClientConnection) -> Exchange {
         guard let exchange = self.spareExchanges.popLast() else { return Exchange(for: connection) }
-        exchange.serve(connection)
+        exchange.assign(connection)
         return exchange
     }
 
     /// Returns a finished exchange to the pool for immediate reuse.
     func recycle(_ exchange: Exchange) {
-        if self.spareExchanges.count < BufferPool.spareMax { self.spareExchanges.append(exchange) }
+        if self.spareExchanges.count < BufferPool.maxSpare { self.spareExchanges.append(exchange) }
     }
 
     func add(_ connection: any MultiplexedClientConnection) {
-        self.multiplexed[ObjectIdentifier(connection)] = connection
+        self.multiplexedConnections[ObjectIdentifier(connection)] = connection
         self.connectionOpened()
     }
 
     func remove(_ connection: any MultiplexedClientConnection) {
-        self.multiplexed[ObjectIdentifier(connection)] = nil
+        self.multiplexedConnections[ObjectIdentifier(connection)] = nil
         self.connectionClosed()
     }
 
     private func connectionOpened() {
         self.connectionCount += 1
-        self.clients.slots.forceAcquire()
+        self.clientCapacity.connectionCounter.forceAcquire()
     }
 
     private func connectionClosed() {
         self.connectionCount -= 1
-        self.clients.slots.release()
+        self.clientCapacity.connectionCounter.release()
     }
 
     /// Starts a graceful shutdown: each client connection closes after its next response.
     func beginDraining() {
         guard !self.isDraining else { return }
         self.isDraining = true
-        for connection in Array(self.multiplexed.values) { connection.drain() }
+        for connection in Array(self.multiplexedConnections.values) { connection.drain() }
     }
 
     /// Closes client connections that have been idle for the given nanoseconds.
     ///
     /// Such a client is unlikely to be sending a request at this moment.
     func closeIdleClients(idleFor: UInt64, now: UInt64) {
-        var connection = self.connections
+        var connection = self.firstConnection
         while let current = connection {
             connection = current.nextConnection
             current.closeIfIdle(for: idleFor, now: now)
         }
-        for connection in Array(self.multiplexed.values) { connection.closeIfIdle(for: idleFor, now: now) }
+        for connection in Array(self.multiplexedConnections.values) { connection.closeIfIdle(for: idleFor, now: now) }
     }
 
     /// Fails over the exchanges still awaiting a response from a backend that is down, and closes its tunnels.
@@ -346,7 +348,7 @@ final class Worker: @unchecked Sendable {
         let down = backend.shared
         // Collect first, since failing over one exchange may remove others from the list.
         var affected: [ClientConnection] = []
-        var connection = self.connections
+        var connection = self.firstConnection
         while let current = connection {
             connection = current.nextConnection
             if current.exchange?.isInFlight(at: down) == true { affected.append(current) }
@@ -360,13 +362,13 @@ final class Worker: @unchecked Sendable {
     /// Closes everything on this loop once the drain has finished or timed out.
     func stop() {
         self.isStopped = true
-        var connection = self.connections
+        var connection = self.firstConnection
         while let current = connection {
             connection = current.nextConnection
             current.abort(.shutdown)
         }
-        for connection in Array(self.multiplexed.values) { connection.closeNow() }
-        self.streams.endAll()
+        for connection in Array(self.multiplexedConnections.values) { connection.closeNow() }
+        self.tcpStreams.endAll()
         self.datagrams?.stop(now: self.now)
         // Log the sessions that were just ended.
         self.datagrams?.loop.endIteration()

@@ -5,7 +5,7 @@ import NIOCore
 
 /// Creates the data plane's workers and their event loops.
 package struct WorkerFactory: Sendable {
-    let workers: @Sendable (AccessLog?, ErrorResponseWriter, inout FastGenerator) throws -> [Worker]
+    let makeWorkers: @Sendable (AccessLog?, ErrorResponseWriter, inout FastGenerator) throws -> [Worker]
 
     /// Runs each event loop on a dedicated thread until ``ProxyServer/shutdown()``.
     ///
@@ -44,7 +44,7 @@ extension Worker {
                 )
             }
         } catch {
-            for worker in workers { worker.sockets.finish() }
+            for worker in workers { worker.socketLoop.finish() }
             throw error
         }
         return workers

@@ -90,7 +90,7 @@ final class MapLoader: Sendable {
 extension ProxyServer {
     /// Reloads the map files that have changed.
     package func refreshMaps() async {
-        let (maps, logger) = (self.maps, self.logger)
+        let (maps, logger) = (self.mapLoader, self.logger)
         // File I/O blocks, so use the thread pool.
         try? await NIOThreadPool.singleton.runIfActive { maps.refresh(logger) }
     }

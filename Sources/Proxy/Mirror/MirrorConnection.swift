@@ -13,7 +13,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
 
     /// Keeps the unowned sender alive while requests are in flight.
     private let pool: LoopPool
-    private unowned(unsafe) let connectionPool: MirrorSender
+    private unowned(unsafe) let sender: MirrorSender
     let backend: LoopBackend
     /// The backend's generation when the connection was made.
     let generation: UInt32
@@ -24,7 +24,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     /// The underlying transport; nil before connecting and after closing.
     private var connection: Connection?
     /// The current and remaining addresses to try; nil once connected, and for an HTTP/2 stream.
-    private var round: AddressFailover?
+    private var failover: AddressFailover?
     /// Whether the TLS handshake is still to come.
     private var awaitsHandshake = false
     /// A more precise connect error than the close reports, if any.
@@ -32,15 +32,15 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     /// Whether the connection has been used before, and so may be stale.
     private var isReused = false
     /// Buffered response bytes.
-    private var bytes = ByteBuffer()
-    private var progress = HeadScanProgress()
+    private var responseBuffer = ByteBuffer()
+    private var headScanProgress = HeadScanProgress()
     /// The response body reader, once the head is parsed.
     private var body: BodyReader?
     private var status: Int?
     private var keepsAlive = false
 
-    init(connectionPool: MirrorSender, request: consuming MirrorRequest) {
-        self.connectionPool = connectionPool
+    init(sender: MirrorSender, request: consuming MirrorRequest) {
+        self.sender = sender
         self.pool = request.lease.pool
         self.backend = request.lease.backend
         self.generation = request.lease.backend.generation
@@ -54,19 +54,19 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.write(now: now)
     }
 
-    func connect(_ round: AddressFailover, by tls: TLSConnectionState?) {
+    func connect(_ failover: AddressFailover, by tls: TLSConnectionState?) {
         let worker = self.pool.worker
-        self.round = round
+        self.failover = failover
         self.awaitsHandshake = tls != nil
-        worker.timers.set(self, now: worker.now, after: round.timeout)
+        worker.timers.set(self, now: worker.now, after: failover.timeout)
         let header = self.request?.proxyHeader
-        let connection = worker.connector.connect(to: round.address, by: tls, after: header, for: worker)
-        self.use(connection)
+        let connection = worker.connector.connect(to: failover.address, by: tls, after: header, for: worker)
+        self.attach(connection)
         // With TLS the header was sent before the handshake.
         if tls == nil, let header { connection.enqueue(header) }
     }
 
-    private func use(_ connection: Connection) {
+    private func attach(_ connection: Connection) {
         self.connection = connection
         connection.delegate = self
     }
@@ -74,7 +74,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private func connectFailed(_ error: any Error) {
         if LocalResponseReason(connectError: error) == .resourcesExhausted, let request = self.request.take() {
             // The node's own lack of resources says nothing about the backend.
-            self.connectionPool.drop(request)
+            self.sender.drop(request)
             return
         }
         self.pool.shared.tls?.handshakeFailed(error, at: self.backend.shared.name, host: self.host)
@@ -95,8 +95,8 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     }
 
     override func deadlineReached(now: UInt64) {
-        guard self.round == nil else {
-            self.connectError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: self.round?.timeout ?? 0)))
+        guard self.failover == nil else {
+            self.connectError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: self.failover?.timeout ?? 0)))
             self.connection?.close(isOrderly: false)
             return
         }
@@ -112,9 +112,9 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     /// Returns false if the response is malformed.
     private func readHead() -> Bool {
         let parser = self.pool.worker.parser
-        while self.bytes.readableBytes > 0 {
-            let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadParseResult in
-                guard self.progress.mayBeComplete(raw, limits: Self.headLimits) else { return .incomplete }
+        while self.responseBuffer.readableBytes > 0 {
+            let outcome = self.responseBuffer.withUnsafeReadableBytes { raw -> HeadParseResult in
+                guard self.headScanProgress.mayBeComplete(raw, limits: Self.headLimits) else { return .incomplete }
                 return parser.parseResponseWithFallback(
                     raw,
                     limits: Self.headLimits,
@@ -125,8 +125,8 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
             case .incomplete: return true
             case .failed: return false
             case .complete(let length):
-                self.progress.reset()
-                self.bytes.moveReaderIndex(forwardBy: length)
+                self.headScanProgress.reset()
+                self.responseBuffer.moveReaderIndex(forwardBy: length)
                 let head = parser.response
                 guard head.status >= 200 else { continue }
                 self.status = head.status
@@ -142,7 +142,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         let isReusable = self.keepsAlive && isClean && self.request?.usesConnectionAuth != true
         self.finish(self.outcome)
         self.isReused = true
-        guard isReusable, self.connectionPool.addIdle(self) else {
+        guard isReusable, self.sender.addIdle(self) else {
             self.close()
             return
         }
@@ -153,14 +153,14 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     /// Handles the close, completing or retrying any request in flight.
     private func handleClose() {
         guard self.request != nil else {
-            self.connectionPool.removeIdle(self)
+            self.sender.removeIdle(self)
             return
         }
         if let body = self.body {
             self.finish(body.endsByClosing ? self.outcome : .failed(.connection(.responseIncomplete)))
-        } else if self.isReused, self.bytes.readableBytes == 0 {
+        } else if self.isReused, self.responseBuffer.readableBytes == 0 {
             // A stale keep-alive connection is not a backend failure.
-            if let request = self.request.take() { self.connectionPool.retryStale(request) }
+            if let request = self.request.take() { self.sender.retryStale(request) }
         } else {
             self.finish(.failed(.connection(.connectionTerminated)))
         }
@@ -173,16 +173,16 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         guard let request = self.request.take() else { return }
         self.body = nil
         self.status = nil
-        self.bytes = ByteBuffer()
-        self.progress.reset()
+        self.responseBuffer = ByteBuffer()
+        self.headScanProgress.reset()
         if case .responded(let status) = outcome { self.pool.metrics.countResponse(status: status) }
-        self.connectionPool.requestEnded(request, outcome)
+        self.sender.requestEnded(request, outcome)
     }
 }
 
 extension MirrorConnection: ConnectionDelegate {
     func connected() {
-        self.round = nil
+        self.failover = nil
         self.connection?.read()
         let worker = self.pool.worker
         if self.awaitsHandshake {
@@ -194,7 +194,7 @@ extension MirrorConnection: ConnectionDelegate {
 
     func tlsEstablished(_ agreed: String?) {
         self.awaitsHandshake = false
-        guard agreed == "h2", let connectionPool = self.pool.http2, let connection = self.connection else {
+        guard agreed == "h2", let connectionPool = self.pool.http2Pool, let connection = self.connection else {
             self.write(now: self.pool.worker.now)
             return
         }
@@ -208,7 +208,7 @@ extension MirrorConnection: ConnectionDelegate {
             self.close()
             return
         }
-        self.bytes.writeImmutableBuffer(bytes)
+        self.responseBuffer.writeImmutableBuffer(bytes)
         if self.body == nil {
             guard self.readHead() else {
                 self.finish(.failed(.invalid))
@@ -218,13 +218,13 @@ extension MirrorConnection: ConnectionDelegate {
             guard self.body != nil else { return }
         }
         // Leftover bytes, such as a partial chunk size, are prepended to the next read.
-        var rest = self.bytes
-        self.bytes = ByteBuffer()
+        var rest = self.responseBuffer
+        self.responseBuffer = ByteBuffer()
         switch self.body?.isComplete == true ? .complete : self.body?.read(&rest, as: .plain, emit: { _ in }) {
         case .complete:
             let isClean = rest.readableBytes == 0 && self.body?.isAmbiguous != true
             self.responseCompleted(isClean: isClean)
-        case .needsMore: self.bytes = rest
+        case .needsMore: self.responseBuffer = rest
         case .failed, nil:
             self.finish(.failed(.invalid))
             self.close()
@@ -238,12 +238,12 @@ extension MirrorConnection: ConnectionDelegate {
     func connectionEnded(_ error: (any Error)?) {
         self.connection = nil
         self.pool.worker.timers.remove(self)
-        guard let round = self.round.take() else {
+        guard let failover = self.failover.take() else {
             self.handleClose()
             return
         }
-        switch round.failed(self.connectError ?? error ?? ChannelError.eof, now: self.pool.worker.now) {
-        case .next(let rest): if let request = self.takeRequest() { self.connectionPool.connect(rest, request) }
+        switch failover.failed(self.connectError ?? error ?? ChannelError.eof, now: self.pool.worker.now) {
+        case .next(let rest): if let request = self.takeRequest() { self.sender.connect(rest, request) }
         case .exhausted(let reason): self.connectFailed(reason)
         }
     }
@@ -252,13 +252,13 @@ extension MirrorConnection: ConnectionDelegate {
 extension MirrorConnection: StreamOwner {
     func streamOpened(_ connection: Connection, isReused: Bool) {
         self.isReused = isReused
-        self.use(connection)
+        self.attach(connection)
         self.connected()
     }
 
     func streamFailed(_ error: any Error) {
-        if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.otherProtocol = error {
-            if let request = self.takeRequest() { self.connectionPool.connect(request) }
+        if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.notNegotiated = error {
+            if let request = self.takeRequest() { self.sender.connect(request) }
         } else {
             self.connectFailed(error)
         }

@@ -9,9 +9,9 @@ struct MirrorCopy {
     /// The head as the backend gets it.
     private(set) var head: ByteBuffer
     /// The maximum body size in bytes.
-    let limit: Int
+    let maxBodySize: Int
     /// The hash key, for pools that choose backends by one.
-    let key: UInt64
+    let hashKey: UInt64
     let client: IPAddress?
     /// The PROXY header that names the original client, if the pool needs one.
     var proxyHeader: ByteBuffer?
@@ -20,12 +20,19 @@ struct MirrorCopy {
     /// The body so far, with its framing.
     private(set) var body = ByteBuffer()
 
-    init(pool: LoopPool, method: HTTPWire.Method, head: ByteBuffer, limit: Int, key: UInt64, client: IPAddress?) {
+    init(
+        pool: LoopPool,
+        method: HTTPWire.Method,
+        head: ByteBuffer,
+        maxBodySize: Int,
+        hashKey: UInt64,
+        client: IPAddress?
+    ) {
         self.pool = pool
         self.method = method
         self.head = head
-        self.limit = limit
-        self.key = key
+        self.maxBodySize = maxBodySize
+        self.hashKey = hashKey
         self.client = client
     }
 
@@ -36,7 +43,7 @@ struct MirrorCopy {
 
     /// Appends a body chunk, or returns false if that would exceed the limit.
     mutating func append(_ chunk: ByteBuffer) -> Bool {
-        guard self.body.readableBytes + chunk.readableBytes <= self.limit else { return false }
+        guard self.body.readableBytes + chunk.readableBytes <= self.maxBodySize else { return false }
         self.body.writeImmutableBuffer(chunk)
         return true
     }

@@ -17,7 +17,7 @@ final class MirrorSender {
 
     /// The mirror pool, which owns this sender.
     unowned(unsafe) let pool: LoopPool
-    private var inFlight = 0
+    private var inFlightCount = 0
 
     init(pool: LoopPool) { self.pool = pool }
 
@@ -25,19 +25,19 @@ final class MirrorSender {
     ///
     /// Its bytes count toward the event loop's buffer limit until it ends.
     func send(_ copy: MirrorCopy, now: UInt64) {
-        guard self.inFlight < Self.maxInFlight, !self.pool.isRetired,
-            case .backend(let lease) = self.pool.acquire(key: copy.key, tried: TriedBackends(), now: now)
+        guard self.inFlightCount < Self.maxInFlight, !self.pool.isRetired,
+            case .backend(let lease) = self.pool.acquire(key: copy.hashKey, tried: TriedBackends(), now: now)
         else {
             self.pool.worker.bufferedBytes -= copy.bufferedBytes
             self.pool.metrics.mirrorsDropped &+= 1
             return
         }
-        self.inFlight += 1
-        self.pool.metrics.mirrors &+= 1
+        self.inFlightCount += 1
+        self.pool.metrics.mirroredRequests &+= 1
         let backend = lease.backend
         backend.counts.requests &+= 1
         let request = MirrorRequest(copy, lease)
-        if let connection = backend.idleMirrors.popLast() {
+        if let connection = backend.idleMirrorConnections.popLast() {
             connection.begin(request, now: now)
         } else {
             self.connect(request)
@@ -51,21 +51,21 @@ final class MirrorSender {
             return
         }
         let backend = request.lease.backend
-        let round = AddressFailover(
+        let failover = AddressFailover(
             backend.shared,
             timeout: self.pool.settings.connectTimeout,
             now: self.pool.worker.now
         )
-        guard let round else {
+        guard let failover else {
             self.requestEnded(request, .failed(.connection(.backendUnreachable)))
             return
         }
         backend.counts.connects &+= 1
-        self.connect(round, request)
+        self.connect(failover, request)
     }
 
     /// Connects to one address of the backend; when that fails, the connection tries the next one.
-    func connect(_ round: AddressFailover, _ request: consuming MirrorRequest) {
+    func connect(_ failover: AddressFailover, _ request: consuming MirrorRequest) {
         var secured: TLSConnectionState?
         if let tls = self.pool.shared.tls {
             let host = self.pool.requestedHost(of: request.bytes)
@@ -75,12 +75,12 @@ final class MirrorSender {
             }
             secured = TLSConnectionState(handler)
         }
-        MirrorConnection(connectionPool: self, request: request).connect(round, by: secured)
+        MirrorConnection(sender: self, request: request).connect(failover, by: secured)
     }
 
     private func openStream(_ connectionPool: HTTP2ConnectionPool, _ request: consuming MirrorRequest) {
-        let connection = MirrorConnection(connectionPool: self, request: request)
-        let isOpening = connectionPool.open(backend: connection.backend, for: connection)
+        let connection = MirrorConnection(sender: self, request: request)
+        let isOpening = connectionPool.openStream(backend: connection.backend, for: connection)
         guard !isOpening, let request = connection.takeRequest() else { return }
         self.requestEnded(request, .failed(.connection(.backendUnreachable)))
     }
@@ -113,7 +113,7 @@ final class MirrorSender {
     }
 
     private func release(_ request: borrowing MirrorRequest) {
-        self.inFlight -= 1
+        self.inFlightCount -= 1
         self.pool.worker.bufferedBytes -= request.bytes.readableBytes
     }
 
@@ -123,21 +123,22 @@ final class MirrorSender {
     func addIdle(_ connection: MirrorConnection) -> Bool {
         let backend = connection.backend
         guard !self.pool.settings.partitionsConnections, connection.generation == backend.generation,
-            self.pool.allowsKeepAlive(backend: backend), backend.idleMirrors.count < self.pool.settings.keepalive
+            self.pool.allowsKeepAlive(backend: backend),
+            backend.idleMirrorConnections.count < self.pool.settings.maxIdleConnections
         else { return false }
-        backend.idleMirrors.append(connection)
+        backend.idleMirrorConnections.append(connection)
         return true
     }
 
     /// Removes an idle connection that has closed.
     func removeIdle(_ connection: MirrorConnection) {
-        connection.backend.idleMirrors.removeAll { $0 === connection }
+        connection.backend.idleMirrorConnections.removeAll { $0 === connection }
     }
 
     /// Closes a backend's idle mirror connections.
     func closeIdle(_ backend: LoopBackend) {
-        let connections = backend.idleMirrors
-        backend.idleMirrors = []
+        let connections = backend.idleMirrorConnections
+        backend.idleMirrorConnections = []
         for connection in connections { connection.close() }
     }
 }

@@ -13,9 +13,9 @@ final class DownstreamStream: StreamConnectionAdapter {
 
     let connection: any MultiplexedClientConnection
     let peer: StreamPeer
-    private var isBegun = false
+    private var hasStarted = false
     /// Whether the client has half-closed the whole connection, and so sends no more window updates.
-    private(set) var isConnectionFinished = false
+    private(set) var isConnectionHalfClosed = false
     private var isTunnelBroken = false
 
     init(_ stream: MessageStream, connection: any MultiplexedClientConnection) {
@@ -36,24 +36,24 @@ final class DownstreamStream: StreamConnectionAdapter {
     }
 
     override func streamChanged(_ events: StreamEvents) {
-        if !self.isBegun {
+        if !self.hasStarted {
             // A stream that is opened and reset within one read needs no response.
             guard !events.contains(.closed) else { return }
             self.begin()
         }
         if events.contains(.malformed), let failure = self.stream.violation {
             self.discardInput()
-            self.notify { $0.userEventTriggered(MalformedRequest(reason: failure.rule.reason)) }
+            self.notifyDelegate { $0.userEventTriggered(MalformedRequest(reason: failure.rule.reason)) }
         }
         super.streamChanged(events)
     }
 
     private func begin() {
-        self.isBegun = true
+        self.hasStarted = true
         self.connection.streamBegan(self)
         ClientConnection(worker: self.connection.worker, listener: self.peer.listener, stream: self)
             .begin(on: self)
-        self.notify { $0.connected() }
+        self.notifyDelegate { $0.connected() }
     }
 
     /// Resets an incomplete request when the client half-closes the connection.
@@ -65,31 +65,31 @@ final class DownstreamStream: StreamConnectionAdapter {
     func endGRPCCall(_ reason: LocalResponseReason) {
         guard self.isGRPC else { return }
         self.stream.abortGRPCCall("grpc-status: \(reason.grpcStatus)\r\ngrpc-message: \(reason.name)\r\n")
-        self.connection.flushLater()
+        self.connection.scheduleFlush()
     }
 
     // MARK: Tunnels
 
     /// Treats the connection's half-close as the end of this tunnel's input.
-    func connectionFinished() {
-        self.isConnectionFinished = true
-        self.deliver()
+    func connectionHalfClosed() {
+        self.isConnectionHalfClosed = true
+        self.deliverInput()
     }
 
     /// End of input is reported only for tunnels, after all their data.
-    override var hasFinished: Bool {
-        self.requestsUpgrade && (self.stream.isMessageComplete || self.isConnectionFinished)
+    override var hasInputEnded: Bool {
+        self.requestsUpgrade && (self.stream.isMessageComplete || self.isConnectionHalfClosed)
     }
 
     /// Records that the backend connection failed, so that the stream is reset (RFC 8441 section 5).
-    func tunnelBroke() { self.isTunnelBroken = true }
+    func markTunnelBroken() { self.isTunnelBroken = true }
 
     /// Ends a tunnel once all its data is sent, even if the client has not finished.
     override func closeWhenSent() {
         self.flush()
         guard self.stream.isTunnel else { return }
         self.stream.endTunnel(isBroken: self.isTunnelBroken)
-        self.connection.flushLater()
+        self.connection.scheduleFlush()
     }
 
     // MARK: Closing

@@ -40,18 +40,18 @@ struct GoAwayStateMachine {
     static let goAwayGracePeriod: UInt64 = 1_000_000_000
 
     private(set) var state = State.serving
-    private(set) var streams = 0
+    private(set) var streamCount = 0
 
     var acceptsStreams: Bool { self.state == .serving || self.state == .goAwaySent }
 
     mutating func streamBegan() -> Action {
-        self.streams += 1
-        return self.streams == 1 && self.state == .serving ? .cancelIdleTimer : .none
+        self.streamCount += 1
+        return self.streamCount == 1 && self.state == .serving ? .cancelIdleTimer : .none
     }
 
     mutating func streamEnded() -> Action {
-        self.streams -= 1
-        guard self.streams == 0 else { return .none }
+        self.streamCount -= 1
+        guard self.streamCount == 0 else { return .none }
         switch self.state {
         case .serving: return .awaitRequest
         case .refusing:
@@ -71,13 +71,13 @@ struct GoAwayStateMachine {
     /// Stops accepting streams, and ends the connection if it has none.
     mutating func refuseNewStreams() -> Action {
         guard self.state == .serving || self.state == .goAwaySent else { return .none }
-        self.state = self.streams == 0 ? .ending : .refusing
-        return self.streams == 0 ? .end : .sendFinalGoAway
+        self.state = self.streamCount == 0 ? .ending : .refusing
+        return self.streamCount == 0 ? .end : .sendFinalGoAway
     }
 
     /// Handles the client's half-close.
     mutating func inputClosed() -> Action {
-        if self.streams == 0 || self.state == .ending { return .close }
+        if self.streamCount == 0 || self.state == .ending { return .close }
         // Existing requests still get responses, as far as flow control allows.
         self.state = .refusing
         return .none

@@ -14,7 +14,7 @@ protocol MultiplexedClientConnection: MultiplexedConnection {
     /// Starts a graceful shutdown.
     func drain()
     /// Ends the connection if it has had no request for a while.
-    func closeIfIdle(for quiet: UInt64, now: UInt64)
+    func closeIfIdle(for idleTime: UInt64, now: UInt64)
     /// Closes the connection immediately, aborting all streams.
     func closeNow()
 }

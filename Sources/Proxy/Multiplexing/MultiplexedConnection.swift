@@ -4,23 +4,23 @@ import EventLoops
 class MultiplexedConnection: SocketSource {
     final let worker: Worker
     /// Whether ``flushSession()`` is called at the end of this iteration.
-    final var isFlushDue = false
+    final var isFlushScheduled = false
 
     init(worker: Worker) { self.worker = worker }
 
     /// Schedules a flush at the end of the event loop iteration.
     ///
     /// Exchanges that finish in the same iteration then share a system call and a TLS record or packet.
-    final func flushLater() {
-        guard !self.isFlushDue else { return }
-        self.isFlushDue = true
+    final func scheduleFlush() {
+        guard !self.isFlushScheduled else { return }
+        self.isFlushScheduled = true
         self.worker.notifyAtIterationEnd(self)
     }
 
     /// Schedules a flush if the session has output.
-    final func flushLaterIfNeeded() { if !self.isFlushDue, self.hasOutput { self.flushLater() } }
+    final func scheduleFlushIfNeeded() { if !self.isFlushScheduled, self.hasOutput { self.scheduleFlush() } }
 
-    final override func iterationEnded() { if self.isFlushDue { self.flushSession() } }
+    final override func iterationEnded() { if self.isFlushScheduled { self.flushSession() } }
 
     var hasOutput: Bool { preconditionFailure("abstract") }
 

@@ -22,10 +22,10 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     private final var isNotifying = false
     private final var didReportInputEnd = false
     /// Outgoing body bytes waiting to be sent.
-    private final var body = OutputQueue()
-    private final var hasUnflushed = false
+    private final var outboundBody = OutputQueue()
+    private final var hasUnflushedOutput = false
     /// Whether the delegate is waiting for its output to end.
-    private final var isEnding = false
+    private final var isEndingOutput = false
     /// True until the delegate is notified of the close.
     final private(set) var isOpen = true
     final var failure: (any Error)?
@@ -47,12 +47,12 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     func streamChanged(_ events: StreamEvents) {
         if events.contains(.writable) { self.outputDrained() }
-        self.deliver()
+        self.deliverInput()
         if events.contains(.closed) { self.end() }
     }
 
     /// Calls the delegate, deferring any read that it requests to the next delivery.
-    final func notify(_ body: (any ConnectionDelegate) -> Void) {
+    final func notifyDelegate(_ body: (any ConnectionDelegate) -> Void) {
         guard let delegate = self.delegate else { return }
         self.isNotifying = true
         body(delegate)
@@ -62,10 +62,10 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     /// Whether to report the end of input.
     ///
     /// Only tunnels need this, since messages carry their own framing.
-    var hasFinished: Bool { false }
+    var hasInputEnded: Bool { false }
 
     /// Delivers buffered bytes if a read is pending, followed by the end of input.
-    final func deliver() {
+    final func deliverInput() {
         guard self.isOpen, let delegate = self.delegate else { return }
         var didDeliver = false
         if self.isReadRequested, let text = self.pendingInput.take() {
@@ -74,7 +74,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
             delegate.received(text)
             self.parent.worker.buffers.recycle(text)
         }
-        if self.pendingInput == nil, self.hasFinished, !self.didReportInputEnd {
+        if self.pendingInput == nil, self.hasInputEnded, !self.didReportInputEnd {
             self.didReportInputEnd = true
             didDeliver = true
             delegate.inputEnded()
@@ -82,7 +82,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
         guard didDeliver else { return }
         delegate.readEnded()
         self.stream.inboundBytesConsumed()
-        self.parent.flushLaterIfNeeded()
+        self.parent.scheduleFlushIfNeeded()
     }
 
     override final func read() {
@@ -90,7 +90,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
         if self.pendingInput != nil, !self.isNotifying { self.parent.worker.continueSoon(self) }
     }
 
-    override final func becameReady(_ events: SocketEvents, now: UInt64) { self.deliver() }
+    override final func becameReady(_ events: SocketEvents, now: UInt64) { self.deliverInput() }
 
     override final var mayHaveMore: Bool { false }
 
@@ -100,7 +100,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     func handleInvalidOutput() { self.cancel() }
 
     override final func enqueue(_ bytes: ByteBuffer) {
-        self.hasUnflushed = true
+        self.hasUnflushedOutput = true
         var rest = bytes
         while true {
             switch rest.withUnsafeReadableBytes({ self.stream.write($0) }) {
@@ -108,8 +108,8 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
             case .payload(let count):
                 guard let chunk = rest.readSlice(length: count) else { return }
                 // Coalesce small chunks, or one-byte chunks would each retain a buffer.
-                self.body.append(chunk, isSlow: true)
-                if self.body.byteCount > Int(self.highWatermark) { self.isWritable = false }
+                self.outboundBody.append(chunk, isReceiverSlow: true)
+                if self.outboundBody.byteCount > Int(self.highWatermark) { self.isWritable = false }
             case .nothing: return
             case .malformed:
                 self.handleInvalidOutput()
@@ -119,29 +119,29 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     }
 
     override final func flush() {
-        guard self.hasUnflushed else { return }
-        self.hasUnflushed = false
+        guard self.hasUnflushedOutput else { return }
+        self.hasUnflushedOutput = false
         self.stream.flush()
-        self.parent.flushLater()
+        self.parent.scheduleFlush()
     }
 
-    override final var needsFlush: Bool { self.hasUnflushed }
+    override final var needsFlush: Bool { self.hasUnflushedOutput }
 
-    final var pendingOutboundBytes: Int { self.body.byteCount }
+    final var pendingOutboundBytes: Int { self.outboundBody.byteCount }
 
-    final func drainOutbound(into target: UnsafeMutableRawBufferPointer) { self.body.take(into: target) }
+    final func drainOutbound(into target: UnsafeMutableRawBufferPointer) { self.outboundBody.take(into: target) }
 
     private final func outputDrained() {
-        if !self.isWritable, self.body.byteCount <= Int(self.highWatermark / 2) {
+        if !self.isWritable, self.outboundBody.byteCount <= Int(self.highWatermark / 2) {
             self.isWritable = true
-            self.notify { $0.becameWritable() }
+            self.notifyDelegate { $0.becameWritable() }
         }
-        guard self.isEnding, self.stream.isSent else { return }
-        self.isEnding = false
-        self.notify { $0.outputEnded() }
+        guard self.isEndingOutput, self.stream.isSent else { return }
+        self.isEndingOutput = false
+        self.notifyDelegate { $0.outputEnded() }
     }
 
-    override final var queuedBytes: Int { self.stream.isFinished ? 0 : self.body.byteCount }
+    override final var queuedBytes: Int { self.stream.isFinished ? 0 : self.outboundBody.byteCount }
 
     /// Includes the data queued in the parent connection's socket for all streams.
     override final var unacknowledgedBytes: Int { self.queuedBytes + self.parent.unsentBytes }
@@ -151,7 +151,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     /// Resets the stream unless it has already finished.
     func cancel() {
         self.stream.abandon()
-        self.parent.flushLater()
+        self.parent.scheduleFlush()
     }
 
     override final func close(isOrderly: Bool) { self.cancel() }
@@ -160,9 +160,9 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     override final func endOutput() {
         self.flush()
-        self.isEnding = true
+        self.isEndingOutput = true
         self.stream.endTunnelOutput()
-        self.parent.flushLater()
+        self.parent.scheduleFlush()
     }
 
     /// A stream ends by itself when both its messages have ended; only a tunnel has to be ended here.
@@ -179,7 +179,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
         // Both messages may end before the delegate has read all bytes.
         if self.stream.isMessageComplete, self.pendingInput != nil {
             self.isReadRequested = true
-            self.deliver()
+            self.deliverInput()
         }
         self.willEnd()
         self.isOpen = false

@@ -12,11 +12,11 @@ import Synchronization
 final class OIDCAuthenticator: Sendable {
     /// A decrypted session evaluated for this route, cached so that the cookie is decrypted only once.
     private final class CachedSession: Sendable {
-        let sealed: [UInt8]
+        let sealedValue: [UInt8]
         let host: String
         let id: (high: UInt64, low: UInt64)
         let revision: UInt32
-        let end: UInt64
+        let expiry: UInt64
         let refreshTimes: (due: UInt64, late: UInt64)
         /// Nil if the cookie only refers to a session in the shared table.
         let client: AuthenticatedClient?
@@ -28,11 +28,11 @@ final class OIDCAuthenticator: Sendable {
         /// Any later change may be a logout, and voids ``validUntil``.
         let validAtChangeCount = Atomic<UInt64>(0)
 
-        init(_ session: OIDCSession, sealed: [UInt8], host: String, rules: Route.OIDC) {
-            (self.sealed, self.host, self.id, self.revision) = (sealed, host, session.id, session.revision)
-            (self.end, self.refreshTimes) = (session.end, session.refreshTimes)
+        init(_ session: OIDCSession, sealedValue: [UInt8], host: String, rules: Route.OIDC) {
+            (self.sealedValue, self.host, self.id, self.revision) = (sealedValue, host, session.id, session.revision)
+            (self.expiry, self.refreshTimes) = (session.expiresAt, session.refreshTimes)
             let claims = Claims(json: session.claims)
-            self.client = claims.map { AuthenticatedClient($0.headers(for: rules), fallback: $0.name) }
+            self.client = claims.map { AuthenticatedClient($0.headers(for: rules), fallback: $0.displayName) }
             self.isAllowed = claims?.satisfy(rules) == true
         }
     }
@@ -44,7 +44,7 @@ final class OIDCAuthenticator: Sendable {
     private static let redirectPolicy = LoginRedirectPolicy(.browsers)
 
     let rules: Route.OIDC
-    let flow: OIDCLoginFlow
+    let loginFlow: OIDCLoginFlow
     /// Nil without `jwt`.
     let jwt: JWTAuthenticator?
     private let sessionManager: OIDCSessionManager
@@ -53,8 +53,8 @@ final class OIDCAuthenticator: Sendable {
     private let salt = UInt64.random(in: .min ... .max)
 
     init(_ rules: Route.OIDC, sessionManager: OIDCSessionManager, authCache: AuthResultCache) throws {
-        (self.rules, self.sessionManager, self.flow) = (rules, sessionManager, OIDCLoginFlow(sessionManager))
-        self.cookieName = sessionManager.seal.clientFingerprint
+        (self.rules, self.sessionManager, self.loginFlow) = (rules, sessionManager, OIDCLoginFlow(sessionManager))
+        self.cookieName = sessionManager.sealer.clientFingerprint
         self.jwt = try rules.jwt.map { try JWTAuthenticator($0, authCache: authCache, beside: rules) }
     }
 
@@ -62,48 +62,57 @@ final class OIDCAuthenticator: Sendable {
     func lookUp(at request: RequestView, cookies: OIDCCookies, hasToken: @autoclosure () -> Bool) -> Authentication
         .LookupResult?
     {
-        let (now, changes) = (WallClock.milliseconds, self.sessionManager.table.changes)
+        let (now, changes) = (WallClock.milliseconds, self.sessionManager.table.writeCount)
         let presented = cookies.withValue(of: self.cookieName) { self.cachedSession($0, at: request.requestedHost) }
         if let presented, presented.validAtChangeCount.load(ordering: .acquiring) == changes,
             now < presented.validUntil.load(ordering: .relaxed), let client = presented.client
         {
             return .known(.admitted(client))
         }
-        guard let presented, let cached = self.newest(presented, now: now) else {
+        guard let presented, let cached = self.latestRevision(presented, now: now) else {
             if hasToken() { return nil }
             guard Self.redirectPolicy.shouldRedirect(request) else { return .known(Self.unauthenticated) }
             let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
-            return .pending { await self.flow.begin(visit) }
+            return .pending { await self.loginFlow.beginLogin(visit) }
         }
         if cached === presented, presented.isAllowed {
-            let backoff = self.sessionManager.table[OIDCSessionManager.Kind.backoff.key(presented.id)]?.end ?? 0
-            presented.validUntil.store(min(presented.end, max(presented.refreshTimes.due, backoff)), ordering: .relaxed)
+            let backoff = self.sessionManager.table[OIDCSessionManager.EntryKind.backoff.key(presented.id)]?.end ?? 0
+            presented.validUntil.store(
+                min(presented.expiry, max(presented.refreshTimes.due, backoff)),
+                ordering: .relaxed
+            )
             presented.validAtChangeCount.store(changes, ordering: .releasing)
         }
-        guard now >= cached.refreshTimes.due, !self.sessionManager.isSettled(cached.id, revision: cached.revision)
+        guard now >= cached.refreshTimes.due,
+            !self.sessionManager.isRefreshSettled(cached.id, revision: cached.revision)
         else {
             return .known(
                 self.verdict(on: cached, presented: presented, isBrowser: Self.redirectPolicy.shouldRedirect(request))
             )
         }
-        self.sessionManager.refresh(cached.sealed, id: cached.id, revision: cached.revision, at: cached.host)
+        self.sessionManager.requestRefresh(
+            cached.sealedValue,
+            id: cached.id,
+            revision: cached.revision,
+            at: cached.host
+        )
         let isBrowser = Self.redirectPolicy.shouldRedirect(request)
         guard now >= cached.refreshTimes.late,
-            self.sessionManager.table[OIDCSessionManager.Kind.backoff.key(cached.id)] == nil
+            self.sessionManager.table[OIDCSessionManager.EntryKind.backoff.key(cached.id)] == nil
         else {
             return .known(self.verdict(on: cached, presented: presented, isBrowser: isBrowser))
         }
         let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
         return .pending {
-            await self.sessionManager.waitUntilSettled(
+            await self.sessionManager.waitForRefresh(
                 cached.id,
                 revision: cached.revision,
                 within: Self.refreshTimeout
             )
-            if let next = self.newest(presented, now: WallClock.milliseconds) {
+            if let next = self.latestRevision(presented, now: WallClock.milliseconds) {
                 return self.verdict(on: next, presented: presented, isBrowser: isBrowser)
             }
-            return isBrowser ? await self.flow.begin(visit) : Self.unauthenticated
+            return isBrowser ? await self.loginFlow.beginLogin(visit) : Self.unauthenticated
         }
     }
 
@@ -117,25 +126,25 @@ final class OIDCAuthenticator: Sendable {
         -> Authentication.Verdict
     {
         guard cached.isAllowed, let client = cached.client else {
-            let response = isBrowser() ? self.flow.forbidden(cached.client?.user ?? "") : .error(403)
+            let response = isBrowser() ? self.loginFlow.forbiddenPage(cached.client?.user ?? "") : .error(403)
             return .customResponse(response, cause: "access denied: user claims do not match 'allow'")
         }
         guard cached.revision > presented.revision,
-            let session = self.sessionManager.open(cached.sealed, at: cached.host)
+            let session = self.sessionManager.decryptSession(cached.sealedValue, at: cached.host)
         else {
             return .admitted(client)
         }
-        let cookie = self.flow.sessionCookieHeader(for: session, at: cached.host)
+        let cookie = self.loginFlow.sessionCookieHeader(for: session, at: cached.host)
         return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
     }
 
     /// Returns the latest revision of a session, or nil if it has ended or is no longer stored.
-    private func newest(_ presented: CachedSession, now: UInt64) -> CachedSession? {
-        guard now < presented.end else { return nil }
-        guard let entry = self.sessionManager.table[OIDCSessionManager.Kind.session.key(presented.id)],
-            entry.number > presented.revision || presented.client == nil
+    private func latestRevision(_ presented: CachedSession, now: UInt64) -> CachedSession? {
+        guard now < presented.expiry else { return nil }
+        guard let entry = self.sessionManager.table[OIDCSessionManager.EntryKind.session.key(presented.id)],
+            entry.inlineValue > presented.revision || presented.client == nil
         else { return presented.client == nil ? nil : presented }
-        guard entry.number != OIDCSessionManager.ended else { return nil }
+        guard entry.inlineValue != OIDCSessionManager.tombstoneRevision else { return nil }
         var host = presented.host
         return host.withUTF8 { host in
             entry.content.withUnsafeBytes { self.cachedSession($0, at: UnsafeRawBufferPointer(host)) }
@@ -148,13 +157,13 @@ final class OIDCAuthenticator: Sendable {
         // A sealed value starts with random bytes. Only a client that knows them reaches the comparison, so its timing
         // leaks nothing.
         let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: presented.prefix(32)), seed: self.salt)
-        if let known = self.cache.withLockedValue({ $0.people[hash] }), known.sealed.isEqual(to: presented) {
+        if let known = self.cache.withLockedValue({ $0.people[hash] }), known.sealedValue.isEqual(to: presented) {
             var host = known.host
             if host.withUTF8({ ASCII.equals(askedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
-        let (sealed, host) = (Array(presented), OIDCLoginFlow.host(askedHost))
-        guard let session = self.sessionManager.open(sealed, at: host) else { return nil }
-        let cached = CachedSession(session, sealed: sealed, host: host, rules: self.rules)
+        let (sealed, host) = (Array(presented), OIDCLoginFlow.normalizedHost(askedHost))
+        guard let session = self.sessionManager.decryptSession(sealed, at: host) else { return nil }
+        let cached = CachedSession(session, sealedValue: sealed, host: host, rules: self.rules)
         self.cache.withLockedValue { known in
             if known.size > Self.maxCacheSize { known = ([:], 0) }
             known.people[hash] = cached

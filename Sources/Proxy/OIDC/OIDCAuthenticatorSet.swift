@@ -20,8 +20,9 @@ struct OIDCAuthenticatorSet: Sendable {
             for (route, rules) in zip(routes, access) {
                 guard case .oidc(let authenticator)? = rules?.authMethod else { continue }
                 let index =
-                    sites.firstIndex { $0.flow.sessionManager === authenticator.flow.sessionManager } ?? sites.count
-                if index == sites.count { sites.append(Site(flow: authenticator.flow, hosts: [[]])) }
+                    sites.firstIndex { $0.flow.sessionManager === authenticator.loginFlow.sessionManager }
+                    ?? sites.count
+                if index == sites.count { sites.append(Site(flow: authenticator.loginFlow, hosts: [[]])) }
                 let hosts = route.match.hosts
                 if hosts.isEmpty { sites[index].hosts = nil } else { sites[index].hosts?[0].formUnion(hosts) }
             }
@@ -36,7 +37,7 @@ struct OIDCAuthenticatorSet: Sendable {
 
     /// Nil where no listener has `openid`.
     init?(_ all: OIDCSessionRegistry?) {
-        guard let all, all.isUsed else { return nil }
+        guard let all, all.isEnabled else { return nil }
         self.registry = all
     }
 

@@ -9,13 +9,13 @@ struct OIDCCookies: Sendable {
     private static let maxCount = 200
 
     /// The cookies in `Cookie` header syntax, without the name prefix.
-    private var list: [UInt8] = []
+    private var cookieBytes: [UInt8] = []
 
     subscript(name: String) -> [UInt8]? { self.withValue(of: name) { Array($0) } }
 
     /// Calls a closure with the value of a cookie; nil where there is none.
     func withValue<Result>(of name: String, _ body: (UnsafeRawBufferPointer) -> Result?) -> Result? {
-        self.list.withUnsafeBytes { list in
+        self.cookieBytes.withUnsafeBytes { list in
             var (pairs, name) = (CookiePairs(list), name)
             while let pair = pairs.next() {
                 if name.withUTF8({ pair.hasName(UnsafeRawBufferPointer($0)) }) { return body(pair.value) }
@@ -25,16 +25,16 @@ struct OIDCCookies: Sendable {
     }
 
     private mutating func add(_ pair: CookiePairs.Pair) {
-        self.list += UnsafeRawBufferPointer(rebasing: pair.text[Self.prefix.utf8CodeUnitCount...])
-        self.list.append(UInt8(ascii: ";"))
+        self.cookieBytes += UnsafeRawBufferPointer(rebasing: pair.text[Self.prefix.utf8CodeUnitCount...])
+        self.cookieBytes.append(UInt8(ascii: ";"))
     }
 
     /// Removes all cookies, keeping the storage for the next request.
-    mutating func removeAll() { if !self.list.isEmpty { self.list.removeAll(keepingCapacity: true) } }
+    mutating func removeAll() { if !self.cookieBytes.isEmpty { self.cookieBytes.removeAll(keepingCapacity: true) } }
 
     /// Returns the remainder of each cookie name that has the given prefix.
     func names(after beginning: String) -> [String] {
-        self.list.withUnsafeBytes { list in
+        self.cookieBytes.withUnsafeBytes { list in
             var (pairs, names) = (CookiePairs(list), [String]())
             while names.count < Self.maxCount, let name = pairs.next()?.name {
                 guard name.starts(with: beginning.utf8) else { continue }
@@ -78,15 +78,15 @@ struct OIDCCookies: Sendable {
                 if self.isOIDCCookie(pair) { exchange.identity.cookies.add(pair) }
             }
         }
-        guard let lines, !exchange.identity.cookies.list.isEmpty else { return body(raw) }
-        let changed = EditedRequestHead.useWithoutRestoring(
+        guard let lines, !exchange.identity.cookies.cookieBytes.isEmpty else { return body(raw) }
+        let changed = EditedRequestHead.withEditWithoutRestoring(
             for: exchange,
             raw,
             in: lines,
             write: { memory in
                 // If the client left out the spaces, there may be no room to add them.
-                self.writeOthers(in: lines, of: parser, raw, separator: "; ", to: memory)
-                    ?? self.writeOthers(in: lines, of: parser, raw, separator: ";", to: memory)
+                self.writeNonOIDCCookies(in: lines, of: parser, raw, separator: "; ", to: memory)
+                    ?? self.writeNonOIDCCookies(in: lines, of: parser, raw, separator: ";", to: memory)
             },
             body
         )
@@ -99,7 +99,7 @@ struct OIDCCookies: Sendable {
     /// Rewrites the lines with one `Cookie` header that holds the other cookies.
     ///
     /// Returns nil if they would grow.
-    private static func writeOthers(
+    private static func writeNonOIDCCookies(
         in lines: ByteRange,
         of parser: HeadParser,
         _ raw: UnsafeRawBufferPointer,

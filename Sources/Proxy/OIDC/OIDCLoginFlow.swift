@@ -21,7 +21,7 @@ final class OIDCLoginFlow: Sendable {
         /// Scheme and host.
         let origin: String
         /// The path and query to return to after login.
-        let target: String
+        let returnTarget: String
         let isCrossOrigin: Bool
         let cookies: OIDCCookies
         let query: [String: String]
@@ -29,25 +29,29 @@ final class OIDCLoginFlow: Sendable {
         init(_ request: RequestView, cookies: OIDCCookies) {
             func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
             let head = request.parser.request
-            self.host = OIDCLoginFlow.host(request.requestedHost)
+            self.host = OIDCLoginFlow.normalizedHost(request.requestedHost)
             let origin = "\(request.client.scheme)://\(self.host)"
             var target =
                 Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
             // A form submission cannot be replayed, so return to the form's page.
-            let referer = Self.headers.referer.withFirst(in: request, text)
+            let referer = Self.headers.referer.withFirstValue(in: request, text)
             if head.method != .get, let referer, referer.hasPrefix(origin + "/") {
                 target = Array(referer.utf8.dropFirst(origin.utf8.count))
             }
             let written = target.map {
-                $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentEncoding.escaped([$0])
+                $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentEncoding.encodeURLComponent([$0])
             }
             .joined()
-            (self.origin, self.target, self.cookies) = (
+            (self.origin, self.returnTarget, self.cookies) = (
                 origin, written.hasPrefix("/") ? written : "/", cookies
             )
-            self.isCrossOrigin = ["cross-site", "same-site"].contains(Self.headers.site.withFirst(in: request, text))
+            self.isCrossOrigin = ["cross-site", "same-site"].contains(
+                Self.headers.site.withFirstValue(in: request, text)
+            )
             let pairs = QueryPairs(head.query.slice(of: request.bytes))
-            self.query = ["code", "state", "iss", "error"].reduce(into: [:]) { $0[$1] = pairs.withFirst($1.utf8, text) }
+            self.query = ["code", "state", "iss", "error"].reduce(into: [:]) {
+                $0[$1] = pairs.withFirstValue($1.utf8, text)
+            }
         }
     }
 
@@ -70,7 +74,7 @@ final class OIDCLoginFlow: Sendable {
     }
 
     /// The host that cookies are bound to.
-    static func host(_ asked: UnsafeRawBufferPointer) -> String {
+    static func normalizedHost(_ asked: UnsafeRawBufferPointer) -> String {
         String(decoding: asked, as: UTF8.self).lowercased()
     }
 
@@ -84,14 +88,16 @@ final class OIDCLoginFlow: Sendable {
         -> Authentication.Verdict
     {
         for flow in clients {
-            if endpoint == .callback, let attempt = flow.attempt(of: info) { return await flow.complete(attempt, info) }
-            if endpoint == .signOut, info.cookies[flow.sessionManager.seal.clientFingerprint] != nil {
+            if endpoint == .callback, let attempt = flow.loginAttempt(of: info) {
+                return await flow.completeLogin(attempt, info)
+            }
+            if endpoint == .signOut, info.cookies[flow.sessionManager.sealer.clientFingerprint] != nil {
                 return await flow.signOut(info)
             }
         }
-        if endpoint == .signOut { return .customResponse(self.signedOut(cookies: []), cause: "no active session") }
+        if endpoint == .signOut { return .customResponse(self.signedOutPage(cookies: []), cause: "no active session") }
         let advice = "It was started in another browser, or cookies are blocked. Cookies require HTTPS."
-        return self.failure(
+        return self.failureVerdict(
             400,
             "This sign-in cannot be completed",
             advice,
@@ -105,10 +111,10 @@ final class OIDCLoginFlow: Sendable {
     /// Redirects a browser to the provider's authorization endpoint.
     ///
     /// `state` is bound to a random cookie of that browser. Tabs share the cookie unless they start at the same moment.
-    func begin(_ info: RequestInfo) async -> Authentication.Verdict {
+    func beginLogin(_ info: RequestInfo) async -> Authentication.Verdict {
         let metadata: OIDCProviderMetadata
         do throws(OIDCError) { metadata = try await self.sessionManager.provider.freshMetadata() } catch {
-            return Self.failure(error, retryAt: info.target)
+            return Self.failureVerdict(error, retryAt: info.returnTarget)
         }
         var random = SystemRandomNumberGenerator()
         let known = info.cookies.names(after: "tab-").first {
@@ -117,20 +123,20 @@ final class OIDCLoginFlow: Sendable {
         let browser = known ?? Base64.text(of: random.bytes(16), as: .url)
         let seconds = OIDCLoginAttempt.lifetime / 1_000
         var cookies = [OIDCCookies.setCookieHeader("tab-\(browser)", Array("1".utf8), seconds: seconds)]
-        var attempt = OIDCLoginAttempt(target: info.target, now: WallClock.milliseconds, using: &random)
-        if info.target.utf8.count > Self.maxTargetSize {
-            let page = Base64.encode(Array(info.target.utf8), as: .url)
-            if page.count <= OIDCSession.cookieSizeMax {
+        var attempt = OIDCLoginAttempt(target: info.returnTarget, now: WallClock.milliseconds, using: &random)
+        if info.returnTarget.utf8.count > Self.maxTargetSize {
+            let page = Base64.encode(Array(info.returnTarget.utf8), as: .url)
+            if page.count <= OIDCSession.maxCookieSize {
                 cookies.append(OIDCCookies.setCookieHeader("page", page, seconds: seconds))
             }
-            let path = info.target.prefix { $0 != "?" }
+            let path = info.returnTarget.prefix { $0 != "?" }
             attempt.target = "\(path.utf8.count > Self.maxTargetSize ? "/" : path) \(Self.digest(of: page))"
         }
-        let state = self.sessionManager.seal.seal(attempt, context: "state \(info.host) \(browser)", using: &random)
+        let state = self.sessionManager.sealer.seal(attempt, context: "state \(info.host) \(browser)", using: &random)
         let url = metadata.loginURL(
             attempt,
             state: String(decoding: state, as: UTF8.self),
-            callback: self.callback(for: info)
+            callback: self.callbackURL(for: info)
         )
         return .customResponse(Self.redirect(to: url, cookies: cookies), cause: Authentication.noCredentials)
     }
@@ -139,20 +145,20 @@ final class OIDCLoginFlow: Sendable {
         Base64.text(of: Array(SHA256.hash(page).prefix(18)), as: .url)
     }
 
-    private func callback(for info: RequestInfo) -> String {
+    private func callbackURL(for info: RequestInfo) -> String {
         info.origin + String(decoding: self.paths.callback, as: UTF8.self)
     }
 
     // MARK: Callback
 
-    private func attempt(of info: RequestInfo) -> OIDCLoginAttempt? {
+    private func loginAttempt(of info: RequestInfo) -> OIDCLoginAttempt? {
         guard let state = info.query["state"].map({ Array($0.utf8) }) else { return nil }
         return info.cookies.names(after: "tab-").lazy.compactMap {
-            self.sessionManager.seal.open(OIDCLoginAttempt.self, state, context: "state \(info.host) \($0)")
+            self.sessionManager.sealer.open(OIDCLoginAttempt.self, state, context: "state \(info.host) \($0)")
         }.first
     }
 
-    private func complete(_ attempt: OIDCLoginAttempt, _ info: RequestInfo) async -> Authentication.Verdict {
+    private func completeLogin(_ attempt: OIDCLoginAttempt, _ info: RequestInfo) async -> Authentication.Verdict {
         let parts = attempt.target.split(separator: " ")
         var (target, cookies) = (String(parts.first ?? "/"), [RawHeader]())
         if parts.count == 2, let page = info.cookies["page"], Self.digest(of: page) == parts[1],
@@ -180,10 +186,10 @@ final class OIDCLoginFlow: Sendable {
                 let isUnavailable = code == "server_error" || code == "temporarily_unavailable"
                 throw isUnavailable ? .unavailable("provider returned \(code)") : .rejected("provider returned \(code)")
             }
-            let session = try await self.sessionManager.begin(
+            let session = try await self.sessionManager.createSession(
                 attempt,
                 code: code,
-                callback: self.callback(for: info),
+                callback: self.callbackURL(for: info),
                 at: info.host
             )
             return .customResponse(
@@ -194,16 +200,16 @@ final class OIDCLoginFlow: Sendable {
                 cause: "signed in"
             )
         } catch {
-            return Self.failure(error, retryAt: target)
+            return Self.failureVerdict(error, retryAt: target)
         }
     }
 
     /// Returns the `Set-Cookie` header for a session.
     func sessionCookieHeader(for session: OIDCSession, at host: String) -> RawHeader {
         OIDCCookies.setCookieHeader(
-            self.sessionManager.seal.clientFingerprint,
-            self.sessionManager.cookie(of: session, at: host),
-            seconds: (session.end - min(session.end, WallClock.milliseconds)) / 1_000 + 1
+            self.sessionManager.sealer.clientFingerprint,
+            self.sessionManager.cookieValue(of: session, at: host),
+            seconds: (session.expiresAt - min(session.expiresAt, WallClock.milliseconds)) / 1_000 + 1
         )
     }
 
@@ -219,22 +225,22 @@ final class OIDCLoginFlow: Sendable {
             )
             return .customResponse(page, cause: "cross-site logout needs confirmation")
         }
-        let cookies = [OIDCCookies.setCookieHeader(self.sessionManager.seal.clientFingerprint, [], seconds: 0)]
+        let cookies = [OIDCCookies.setCookieHeader(self.sessionManager.sealer.clientFingerprint, [], seconds: 0)]
         guard
-            let presented = info.cookies[self.sessionManager.seal.clientFingerprint].flatMap({
-                self.sessionManager.open($0, at: info.host)
+            let presented = info.cookies[self.sessionManager.sealer.clientFingerprint].flatMap({
+                self.sessionManager.decryptSession($0, at: info.host)
             })
         else {
-            return .customResponse(Self.signedOut(cookies: cookies), cause: "no active session")
+            return .customResponse(Self.signedOutPage(cookies: cookies), cause: "no active session")
         }
         let (session, provider) = (
             self.sessionManager.fullSession(presented, at: info.host), self.sessionManager.provider
         )
-        await self.sessionManager.end(session)
+        await self.sessionManager.endSession(session)
         let metadata = try? await provider.freshMetadata()
         if metadata != nil { await provider.revoke(session.refreshToken) }
         guard let url = metadata?.logoutURL(idToken: session.idToken) ?? provider.client.postLogoutURL else {
-            return .customResponse(Self.signedOut(cookies: cookies), cause: "signed out")
+            return .customResponse(Self.signedOutPage(cookies: cookies), cause: "signed out")
         }
         return .customResponse(Self.redirect(to: url, cookies: cookies), cause: "signed out")
     }
@@ -243,19 +249,19 @@ final class OIDCLoginFlow: Sendable {
 
     // MARK: Responses
 
-    func forbidden(_ user: String) -> RouteResponse {
+    func forbiddenPage(_ user: String) -> RouteResponse {
         let advice = "You are signed in as \(user). If you need access, contact the site administrator."
         return Self.page(403, "You may not see this page", advice, link: ("Sign out", self.signOutPath))
     }
 
-    private static func signedOut(cookies: [RawHeader]) -> RouteResponse {
+    private static func signedOutPage(cookies: [RawHeader]) -> RouteResponse {
         let advice = "You may still be signed in to your identity provider."
         return self.page(200, "You are signed out of this site", advice, link: ("Sign in again", "/"), cookies: cookies)
     }
 
-    private static func failure(_ failure: OIDCError, retryAt target: String) -> Authentication.Verdict {
+    private static func failureVerdict(_ failure: OIDCError, retryAt target: String) -> Authentication.Verdict {
         guard case .unavailable = failure else {
-            return self.failure(
+            return self.failureVerdict(
                 403,
                 "You are not signed in",
                 "The sign-in was refused.",
@@ -264,7 +270,7 @@ final class OIDCLoginFlow: Sendable {
             )
         }
         let advice = "The identity provider is unavailable. Please try again in a few minutes."
-        return self.failure(
+        return self.failureVerdict(
             503,
             "Signing in is not possible right now",
             advice,
@@ -273,7 +279,13 @@ final class OIDCLoginFlow: Sendable {
         )
     }
 
-    private static func failure(_ status: Int, _ title: String, _ advice: String, retryAt target: String, cause: String)
+    private static func failureVerdict(
+        _ status: Int,
+        _ title: String,
+        _ advice: String,
+        retryAt target: String,
+        cause: String
+    )
         -> Authentication.Verdict
     {
         // The `/.` prefix keeps a path that starts with `//` from being read as a host.

@@ -16,12 +16,12 @@ final class OIDCProviderClient: Sendable {
     private static let maxRequests = 256
 
     private struct State {
-        var http: HTTPClient?
+        var httpClient: HTTPClient?
         var discovery: (time: ContinuousClock.Instant, task: Task<Result<OIDCProviderMetadata, OIDCError>, Never>)?
         /// The result of the last successful discovery.
         var metadata: OIDCProviderMetadata?
         var keys: (time: ContinuousClock.Instant, set: JWKSet)?
-        var requests = 0
+        var activeRequestCount = 0
         var lastError: String?
     }
 
@@ -87,7 +87,7 @@ final class OIDCProviderClient: Sendable {
     // MARK: Tokens
 
     /// Exchanges an authorization code or refresh token for tokens.
-    func tokens(for grant: OIDCProviderMetadata.Pairs) async throws(OIDCError) -> OIDCTokenResponse {
+    func requestTokens(for grant: OIDCProviderMetadata.Pairs) async throws(OIDCError) -> OIDCTokenResponse {
         let metadata = try await self.metadata()
         do throws(OIDCError) {
             let response = try await self.post(grant, to: metadata.tokenEndpoint, by: metadata)
@@ -114,7 +114,7 @@ final class OIDCProviderClient: Sendable {
             claims = try tokens.verifiedClaims(keys: keys, client: self.client, for: session, now: now)
         }
         guard let claims else { throw .rejected("provider returned no ID token") }
-        guard let endpoint = metadata.userInfoEndpoint, let access = tokens.access else { return claims }
+        guard let endpoint = metadata.userInfoEndpoint, let access = tokens.accessToken else { return claims }
         let response = try await self.send(
             endpoint,
             headers: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
@@ -149,7 +149,7 @@ final class OIDCProviderClient: Sendable {
         async throws(OIDCError)
         -> HTTPClient.Response
     {
-        let request = metadata.request(pairs)
+        let request = metadata.authenticatedRequest(pairs)
         let response = try await self.send(url, method: "POST", headers: request.fields, body: request.body)
         // A provider may advertise both client authentication methods but accept only one per client.
         let isClientRefused =
@@ -167,14 +167,14 @@ final class OIDCProviderClient: Sendable {
         timeout: Duration = OIDCProviderClient.timeouts.tokens
     ) async throws(OIDCError) -> HTTPClient.Response {
         let count = self.state.withLockedValue { state in
-            state.requests += 1
-            return state.requests
+            state.activeRequestCount += 1
+            return state.activeRequestCount
         }
-        defer { self.state.withLockedValue { $0.requests -= 1 } }
+        defer { self.state.withLockedValue { $0.activeRequestCount -= 1 } }
         guard count <= Self.maxRequests else { throw .unavailable("too many pending provider requests") }
         guard let address = HTTPURL(url) else { throw .unavailable("invalid provider endpoint URL") }
         do {
-            return try await self.http().send(
+            return try await self.sharedHTTPClient().send(
                 HTTPClient.Request(method: method, address, headers: headers, body: body, timeout: timeout)
             )
         } catch {
@@ -182,12 +182,12 @@ final class OIDCProviderClient: Sendable {
         }
     }
 
-    private func http() async throws -> HTTPClient {
-        if let known = self.state.withLockedValue({ $0.http }) { return known }
+    private func sharedHTTPClient() async throws -> HTTPClient {
+        if let known = self.state.withLockedValue({ $0.httpClient }) { return known }
         let made = try await NIOThreadPool.singleton.runIfActive {
             try HTTPClient(trusting: self.client.caFile, eventLoop: self.eventLoop)
         }
-        self.state.withLockedValue { $0.http = made }
+        self.state.withLockedValue { $0.httpClient = made }
         return made
     }
 }

@@ -11,7 +11,7 @@ import SharedTables
 /// refresh, or a tombstone. Only one member refreshes a session, since refresh tokens may be single-use.
 final class OIDCSessionManager: Sendable {
     /// The kinds of keys in the table.
-    enum Kind: UInt8 {
+    enum EntryKind: UInt8 {
         /// The sealed session.
         ///
         /// The entry's number is its revision, or ``OIDCSessionManager/tombstoneRevision``.
@@ -26,59 +26,68 @@ final class OIDCSessionManager: Sendable {
         }
     }
 
-    static let ended = UInt32.max
+    static let tombstoneRevision = UInt32.max
     /// Milliseconds between refresh attempts while the provider is unavailable.
     private static let backoffTime: UInt64 = 30_000
 
     let provider: OIDCProviderClient
-    let seal: OIDCSealer
+    let sealer: OIDCSealer
     let secrets: [SymmetricKey]
     let table: SharedTable
     private let registry: OIDCSessionRegistry
 
     init(_ provider: OIDCProviderClient, secrets: [SymmetricKey], of registry: OIDCSessionRegistry) {
         (self.provider, self.secrets, self.registry, self.table) = (provider, secrets, registry, registry.table)
-        self.seal = OIDCSealer(secrets: secrets, client: provider.client)
+        self.sealer = OIDCSealer(secrets: secrets, client: provider.client)
     }
 
-    func open(_ text: [UInt8], at host: String) -> OIDCSession? {
-        self.seal.open(OIDCSession.self, text, context: "session \(host)")
+    func decryptSession(_ text: [UInt8], at host: String) -> OIDCSession? {
+        self.sealer.open(OIDCSession.self, text, context: "session \(host)")
     }
 
-    private func sealed(_ session: OIDCSession, at host: String) -> [UInt8] {
+    private func encryptSession(_ session: OIDCSession, at host: String) -> [UInt8] {
         var random = SystemRandomNumberGenerator()
-        return self.seal.seal(session, context: "session \(host)", using: &random)
+        return self.sealer.seal(session, context: "session \(host)", using: &random)
     }
 
     /// The value of a session's cookie.
-    func cookie(of session: OIDCSession, at host: String) -> [UInt8] {
-        session.cookieVariants.map { self.sealed($0, at: host) }.first { $0.count <= OIDCSession.cookieSizeMax } ?? []
+    func cookieValue(of session: OIDCSession, at host: String) -> [UInt8] {
+        session.cookieVariants.map { self.encryptSession($0, at: host) }.first { $0.count <= OIDCSession.maxCookieSize }
+            ?? []
     }
 
     /// Returns the cluster's copy of a session, unless the cookie's is newer.
     func fullSession(_ presented: OIDCSession, at host: String) -> OIDCSession {
-        let stored = self.table[Kind.session.key(presented.id)].flatMap { self.open($0.content, at: host) }
+        let stored = self.table[EntryKind.session.key(presented.id)].flatMap {
+            self.decryptSession($0.content, at: host)
+        }
         return stored.flatMap { $0.revision >= presented.revision ? $0 : nil } ?? presented
     }
 
     // MARK: Login and logout
 
     /// Whether any node has already completed this login attempt.
-    func isUsed(_ attempt: OIDCLoginAttempt) -> Bool { self.table[Kind.loginCompleted.key(attempt.id)] != nil }
+    func isUsed(_ attempt: OIDCLoginAttempt) -> Bool {
+        self.table[EntryKind.loginCompleted.key(attempt.sessionID)] != nil
+    }
 
     /// Redeems an authorization code, and returns the session once all members have it.
-    func begin(_ attempt: OIDCLoginAttempt, code: String, callback: String, at host: String) async throws(OIDCError)
+    func createSession(_ attempt: OIDCLoginAttempt, code: String, callback: String, at host: String)
+        async throws(OIDCError)
         -> OIDCSession
     {
-        let tokens = try await self.provider.tokens(for: [
+        let tokens = try await self.provider.requestTokens(for: [
             ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
-            ("code_verifier", attempt.verifier),
+            ("code_verifier", attempt.codeVerifier),
         ])
         let now = WallClock.milliseconds
-        var session = OIDCSession(attempt, end: now + self.provider.client.sessionLifetime.nanoseconds / 1_000_000)
+        var session = OIDCSession(
+            attempt,
+            expiresAt: now + self.provider.client.sessionLifetime.nanoseconds / 1_000_000
+        )
         try session.apply(tokens, claims: try await self.provider.claims(in: tokens, for: session), now: now)
-        guard session.claims.count + session.idToken.utf8.count <= OIDCSession.sizeMax else {
-            throw .rejected("claims and ID token exceed \(OIDCSession.sizeMax >> 10) KiB")
+        guard session.claims.count + session.idToken.utf8.count <= OIDCSession.maxSize else {
+            throw .rejected("claims and ID token exceed \(OIDCSession.maxSize >> 10) KiB")
         }
         let end = attempt.startedAt + OIDCLoginAttempt.lifetime
         let begun = self.writeEntry(.loginCompleted, of: session, SharedTableEntry(time: now, end: end, expiry: end))
@@ -88,83 +97,89 @@ final class OIDCSessionManager: Sendable {
     }
 
     /// Ends a session on all nodes, invalidating every copy of its cookie.
-    func end(_ session: OIDCSession) async {
+    func endSession(_ session: OIDCSession) async {
         // The huge timestamp keeps a concurrent refresh from replacing the tombstone.
-        var entry = SharedTableEntry(time: 1 << 62, end: session.end, expiry: session.end)
-        (entry.number, entry.isEvictedLast) = (Self.ended, true)
+        var entry = SharedTableEntry(time: 1 << 62, end: session.expiresAt, expiry: session.expiresAt)
+        (entry.inlineValue, entry.isEvictedLast) = (Self.tombstoneRevision, true)
         let records = self.writeEntry(.session, of: session, entry)
         await self.registry.members?.send(records)
     }
 
     private func store(_ session: OIDCSession, at host: String) -> [SharedTableRecord] {
-        var entry = SharedTableEntry(time: UInt64(session.revision), end: session.end, expiry: session.end)
-        (entry.number, entry.content) = (session.revision, self.sealed(session, at: host))
+        var entry = SharedTableEntry(time: UInt64(session.revision), end: session.expiresAt, expiry: session.expiresAt)
+        (entry.inlineValue, entry.content) = (session.revision, self.encryptSession(session, at: host))
         return self.writeEntry(.session, of: session, entry)
     }
 
-    private func writeEntry(_ kind: Kind, of session: OIDCSession, _ entry: SharedTableEntry) -> [SharedTableRecord] {
+    private func writeEntry(_ kind: EntryKind, of session: OIDCSession, _ entry: SharedTableEntry)
+        -> [SharedTableRecord]
+    {
         let key = kind.key(session.id)
-        return self.table.update(key) { $0?.number == Self.ended ? nil : entry }.map { [SharedTableRecord(key, $0)] }
+        return self.table.update(key) { $0?.inlineValue == Self.tombstoneRevision ? nil : entry }.map {
+            [SharedTableRecord(key, $0)]
+        }
             ?? []
     }
 
     // MARK: Refreshing
 
     /// Whether this revision has been refreshed, or its refresh is in backoff.
-    func isSettled(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
-        self.table[Kind.backoff.key(id)]?.end ?? 0 > WallClock.milliseconds
-            || self.table[Kind.session.key(id)]?.number ?? 0 > revision
+    func isRefreshSettled(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
+        self.table[EntryKind.backoff.key(id)]?.end ?? 0 > WallClock.milliseconds
+            || self.table[EntryKind.session.key(id)]?.inlineValue ?? 0 > revision
     }
 
     /// Asks the responsible member to refresh a session in the background, unless a request is already pending.
-    func refresh(_ text: [UInt8], id: (high: UInt64, low: UInt64), revision: UInt32, at host: String) {
-        let key = Kind.session.key(id)
+    func requestRefresh(_ text: [UInt8], id: (high: UInt64, low: UInt64), revision: UInt32, at host: String) {
+        let key = EntryKind.session.key(id)
         guard self.registry.refreshesInProgress.withLockedValue({ $0.awaited.insert(key).inserted }) else { return }
         Task {
             var request = OIDCRefreshRequest()
-            (request.clientTag, request.host, request.sealedSession) = (self.seal.clientFingerprint, host, text)
-            let known = await self.registry.members?.delegate(request, of: key) ?? self.refreshForMember(request)
+            (request.clientTag, request.host, request.sealedSession) = (self.sealer.clientFingerprint, host, text)
+            let known = await self.registry.members?.delegateRefresh(request, of: key) ?? self.refreshForMember(request)
             self.table.merge(known ?? [], now: WallClock.milliseconds)
-            await self.waitUntilSettled(id, revision: revision, within: .seconds(5))
+            await self.waitForRefresh(id, revision: revision, within: .seconds(5))
             self.registry.refreshesInProgress.withLockedValue { _ = $0.awaited.remove(key) }
         }
     }
 
-    func waitUntilSettled(_ id: (high: UInt64, low: UInt64), revision: UInt32, within time: Duration) async {
+    func waitForRefresh(_ id: (high: UInt64, low: UInt64), revision: UInt32, within time: Duration) async {
         let end = ContinuousClock.now + time
-        while !self.isSettled(id, revision: revision), .now < end { try? await Task.sleep(for: .milliseconds(10)) }
+        while !self.isRefreshSettled(id, revision: revision), .now < end {
+            try? await Task.sleep(for: .milliseconds(10))
+        }
     }
 
     /// Starts a local refresh unless one is done or running.
     ///
     /// Returns the session's entries, or nil if it cannot be opened.
     func refreshForMember(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
-        guard let session = self.open(request.sealedSession, at: request.host) else { return nil }
-        let key = Kind.session.key(session.id)
+        guard let session = self.decryptSession(request.sealedSession, at: request.host) else { return nil }
+        let key = EntryKind.session.key(session.id)
         // Check under the lock: a refresh stores its result before it leaves the in-progress set.
         let isDue = self.registry.refreshesInProgress.withLockedValue {
-            !self.isSettled(session.id, revision: session.revision) && $0.own.insert(key).inserted
+            !self.isRefreshSettled(session.id, revision: session.revision) && $0.own.insert(key).inserted
         }
         if isDue {
             Task {
-                await self.renew(self.fullSession(session, at: request.host), at: request.host)
+                await self.refreshTokens(self.fullSession(session, at: request.host), at: request.host)
                 self.registry.refreshesInProgress.withLockedValue { _ = $0.own.remove(key) }
             }
         }
-        return [key, Kind.backoff.key(session.id)].compactMap { key in
+        return [key, EntryKind.backoff.key(session.id)].compactMap { key in
             self.table[key].map { SharedTableRecord(key, $0) }
         }
     }
 
-    private func renew(_ previous: OIDCSession, at host: String) async {
+    private func refreshTokens(_ previous: OIDCSession, at host: String) async {
         var (session, records) = (previous, [SharedTableRecord]())
         do throws(OIDCError) {
-            let tokens = try await self.provider.tokens(for: [
+            let tokens = try await self.provider.requestTokens(for: [
                 ("grant_type", "refresh_token"), ("refresh_token", previous.refreshToken),
             ])
             var claims: Claims?
             do throws(OIDCError) {
-                if tokens.id != nil { claims = try await self.provider.claims(in: tokens, for: previous) }
+                if tokens.idToken != nil { claims = try await self.provider.claims(in: tokens, for: previous) }
             } catch .unavailable {
                 // The old refresh token is spent, so keep the new one with the old claims.
             } catch {
@@ -181,7 +196,7 @@ final class OIDCSessionManager: Sendable {
                 SharedTableEntry(time: now, end: end, expiry: end + 10 * Self.backoffTime)
             )
         } catch {
-            return await self.end(previous)
+            return await self.endSession(previous)
         }
         await self.registry.members?.send(records)
     }

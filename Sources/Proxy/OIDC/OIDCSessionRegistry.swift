@@ -27,7 +27,7 @@ package struct OIDCRefreshRequest: Packable, Sendable {
 /// The cluster operations that OIDC sessions need.
 package protocol OIDCSessionPeers: Sendable {
     /// Delegates a refresh and returns that member's entries for the session, or nil if this node is responsible.
-    func delegate(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]?
+    func delegateRefresh(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]?
     /// Replicates entries, and returns once the members have them.
     func send(_ records: [SharedTableRecord]) async
 }
@@ -70,13 +70,13 @@ package final class OIDCSessionRegistry: Sendable {
     ///
     /// May block.
     func readKeys(for configuration: Configuration) throws {
-        let isUsed = configuration.listeners.contains(where: \.hasOIDC)
-        let secrets = isUsed ? try self.keySource?(configuration).keys.map(\.secret) : nil
+        let isEnabled = configuration.listeners.contains(where: \.hasOIDC)
+        let secrets = isEnabled ? try self.keySource?(configuration).keys.map(\.secret) : nil
         self.state.withLockedValue { $0.secrets = secrets ?? [] }
     }
 
     /// Whether any listener uses OIDC, in which case all listeners strip its cookies.
-    var isUsed: Bool { self.state.withLockedValue { !$0.secrets.isEmpty } }
+    var isEnabled: Bool { self.state.withLockedValue { !$0.secrets.isEmpty } }
 
     /// Returns the manager shared by all routes of an OIDC client, until the keys change.
     func sessionManager(of client: Route.OIDC.Client) -> OIDCSessionManager {
@@ -95,6 +95,6 @@ package final class OIDCSessionRegistry: Sendable {
     /// Starts a refresh for another member and returns the session's entries, or nil if it cannot be opened.
     package func handleRefresh(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
         let managers = self.state.withLockedValue { $0.managers.compactMap(\.sessionManager) }
-        return managers.last { $0.seal.clientFingerprint == request.clientTag }?.refreshForMember(request)
+        return managers.last { $0.sealer.clientFingerprint == request.clientTag }?.refreshForMember(request)
     }
 }

@@ -27,7 +27,10 @@ struct BackendListChange: Sendable {
     /// Whether a backend in the new list is up, or all have had their first health check.
     var canServe: Bool {
         let names = Set(self.backends.map(\.name))
-        let all = zip(self.supervisor.shared.backendList.backends, self.supervisor.shared.states.withLockedValue { $0 })
+        let all = zip(
+            self.supervisor.shared.backendList.backends,
+            self.supervisor.shared.backendStates.withLockedValue { $0 }
+        )
         let states = all.filter { names.contains($0.0.name) }.map(\.1)
         return states.contains(.up) || !states.contains(.unchecked)
     }

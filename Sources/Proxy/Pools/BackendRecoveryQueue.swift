@@ -8,7 +8,7 @@ import EventLoops
 /// event loop.
 final class BackendRecoveryQueue: TimedObject {
     /// Nanoseconds between two attempts to connect.
-    private static let interval: UInt64 = 100_000_000
+    private static let retryInterval: UInt64 = 100_000_000
 
     private unowned(unsafe) let pool: LoopPool
     private let waiters = PoolWaitQueue()
@@ -30,23 +30,23 @@ final class BackendRecoveryQueue: TimedObject {
     func remove(_ client: any PoolWaiter) {
         guard self.waiters.remove(client) else { return }
         self.count -= 1
-        self.pool.shared.outage.leave()
+        self.pool.shared.outage.removeWaiter()
         // The timer wheel does not retain its entries, so remove this one before it can be deallocated.
         if self.count == 0 { self.pool.worker.timers.remove(self) }
     }
 
     override func deadlineReached(now: UInt64) {
         // Bound the loop: a request that finds no backend returns to the head of the queue.
-        for _ in 0..<(self.isReachable ? self.count : 1) { self.tryFirst() }
+        for _ in 0..<(self.isReachable ? self.count : 1) { self.retryOldestRequest() }
         if self.count > 0 { self.setTimer() }
     }
 
     /// Lets the oldest request look for a backend.
-    func tryFirst() { _ = self.first?.retryPick() }
+    func retryOldestRequest() { _ = self.first?.retryPick() }
 
     private func setTimer() {
         let worker = self.pool.worker
-        worker.timers.set(self, now: worker.now, after: Self.interval)
+        worker.timers.set(self, now: worker.now, after: Self.retryInterval)
     }
 }
 
@@ -58,7 +58,7 @@ extension LoopPool {
         let outage = self.shared.outage
         outage.begin(now: now)
         guard hasWaited || outage.isRecent(now: now),
-            outage.enter(limit: self.settings.queueLimit - self.shared.waiting)
+            outage.addWaiter(limit: self.settings.queueLimit - self.shared.queuedRequestCount)
         else { return false }
         let queue = self.recoveryQueue ?? BackendRecoveryQueue(of: self)
         self.recoveryQueue = queue
@@ -67,7 +67,7 @@ extension LoopPool {
     }
 
     /// Ends the outage after a successful connection.
-    func backendReached() {
+    func markReachable() {
         self.shared.outage.end()
         self.recoveryQueue?.isReachable = true
     }

@@ -19,7 +19,7 @@ class Connector {
         after header: ByteBuffer? = nil,
         for worker: Worker
     ) -> Connection {
-        guard let tls else { return SocketConnection(to: address, on: worker.sockets) }
-        return Connection.connect(to: address, by: tls, after: header, on: worker.sockets)
+        guard let tls else { return SocketConnection(to: address, on: worker.socketLoop) }
+        return Connection.connect(to: address, by: tls, after: header, on: worker.socketLoop)
     }
 }

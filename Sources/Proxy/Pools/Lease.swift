@@ -8,21 +8,21 @@ struct Lease: ~Copyable {
     private(set) var pool: LoopPool
     private(set) var backend: LoopBackend
     /// When the lease was acquired, in monotonic nanoseconds.
-    let began: UInt64
+    let acquiredAt: UInt64
 
     /// Wraps a slot that the pool's table has already counted.
     init(_ backend: LoopBackend, of pool: LoopPool, now: UInt64) {
         self.pool = pool
         self.backend = backend
-        self.began = now
+        self.acquiredAt = now
         pool.shared.activity.wake()
     }
 
-    deinit { self.pool.leaseEnded(at: self.backend, began: self.began) }
+    deinit { self.pool.leaseEnded(at: self.backend, began: self.acquiredAt) }
 
     /// Transfers the lease to the replacement pool and its object for the same backend, after a reload.
     mutating func move(to successor: LoopPool, _ backend: LoopBackend) {
-        successor.takeOver(from: self.pool)
+        successor.transferConnectionSlot(from: self.pool)
         self.pool = successor
         self.backend = backend
     }
@@ -33,9 +33,9 @@ extension LoopPool {
     /// Moves one request's `max_connections` slot from the replaced pool to this one.
     ///
     /// Either pool may be unlimited.
-    fileprivate func takeOver(from old: LoopPool) {
-        guard self.shared.slots !== old.shared.slots else { return }
-        old.shared.slots?.release()
-        self.shared.slots?.forceAcquire()
+    fileprivate func transferConnectionSlot(from old: LoopPool) {
+        guard self.shared.requestSlots !== old.shared.requestSlots else { return }
+        old.shared.requestSlots?.release()
+        self.shared.requestSlots?.forceAcquire()
     }
 }

@@ -12,11 +12,11 @@ final class LoopBackend: @unchecked Sendable {
     /// The index in the pool's current list, or nil once the backend is removed.
     fileprivate(set) var index: Int?
     /// Idle keep-alive connections in LIFO order, so that a few stay warm and the rest time out.
-    var idle: [UpstreamHandler] = []
+    var idleConnections: [UpstreamHandler] = []
     /// Idle connections for mirrored requests.
-    var idleMirrors: [MirrorConnection] = []
+    var idleMirrorConnections: [MirrorConnection] = []
     /// The HTTP/2 connections that accept new streams.
-    var connections: [UpstreamHTTP2] = []
+    var http2Connections: [UpstreamHTTP2] = []
     /// Whether the backend chose HTTP/1.1 by ALPN.
     var usesHTTP1 = false
     /// Whether this HTTP/2 backend lacks extended CONNECT, so that upgrades use HTTP/1.1.
@@ -31,13 +31,13 @@ final class LoopBackend: @unchecked Sendable {
     ///
     /// True is permanent. The value is nil until the backend sends data; false reverts to nil after a stream on which
     /// it sent none.
-    var speaksFirst: Bool?
+    var sendsDataFirst: Bool?
     /// Whether exchanges have already been moved off this backend since it went down.
     var hasFailedOver = false
     /// Whether the backend's TCP streams have already been told to close.
     var hasEndedStreams = false
     /// The sticky sessions seen while the backend accepts no new work; nil before the first.
-    @Boxed var sessions: RecentSessions?
+    @Boxed var recentStickySessions: RecentSessions?
     fileprivate var counter: BackendCounter
 
     /// Creates a backend with no connections, continuing from `counter`.
@@ -56,11 +56,11 @@ final class LoopBackend: @unchecked Sendable {
     }
 
     /// The exchange duration histogram; nil before the first exchange.
-    var duration: DurationHistogram? { self.counter.duration }
+    var durationHistogram: DurationHistogram? { self.counter.durationHistogram }
 
     func recordDuration(nanoseconds: UInt64) {
-        if self.counter.duration == nil { self.counter.duration = DurationHistogram() }
-        self.counter.duration?.record(nanoseconds: nanoseconds)
+        if self.counter.durationHistogram == nil { self.counter.durationHistogram = DurationHistogram() }
+        self.counter.durationHistogram?.record(nanoseconds: nanoseconds)
     }
 
     /// Prevents the reuse of all existing connections.
@@ -90,24 +90,24 @@ struct BackendCounts: Sendable, Equatable {
 final class BackendCounter {
     var counts = BackendCounts()
     /// Allocated on first use, since an event loop may never use most backends of a large pool.
-    var duration: DurationHistogram?
+    var durationHistogram: DurationHistogram?
 }
 
 /// The backends of a pool on one event loop, in the order of its list.
 struct LoopBackends {
     private(set) var current: [LoopBackend]
     /// The version of the ``PoolBackendList`` that this list reflects.
-    private var rosterNumber: Int
+    private var listGeneration: Int
     /// The accumulated counters of removed backends.
     private let removedCounter: BackendCounter
 
     /// Creates the list, carrying over counters from before a reload.
-    init(_ roster: PoolBackendList, previous: LoopBackends? = nil) {
+    init(_ backendList: PoolBackendList, previous: LoopBackends? = nil) {
         let former = previous?.removedCounter ?? BackendCounter()
         self.removedCounter = former
-        self.rosterNumber = roster.generation
+        self.listGeneration = backendList.generation
         var known = previous?.byIdentity ?? [:]
-        self.current = roster.backends.enumerated().map { index, shared in
+        self.current = backendList.backends.enumerated().map { index, shared in
             let counter = known.removeValue(forKey: ObjectIdentifier(shared))?.counter
             return LoopBackend(shared, index: index, counter: counter ?? BackendCounter())
         }
@@ -119,15 +119,16 @@ struct LoopBackends {
     /// Switches to a new backend list.
     ///
     /// - Returns: The removed backends.
-    mutating func apply(_ roster: PoolBackendList) -> [LoopBackend] {
+    mutating func apply(_ backendList: PoolBackendList) -> [LoopBackend] {
         let before = self.current
         // Each backend list records its backends' indices in the previous generation, usually the current list.
-        let isNext = roster.generation == self.rosterNumber + 1
+        let isNext = backendList.generation == self.listGeneration + 1
         let known = isNext ? [:] : self.byIdentity
-        self.rosterNumber = roster.generation
+        self.listGeneration = backendList.generation
         for backend in before { backend.index = nil }
-        self.current = roster.backends.enumerated().map { index, shared in
-            let backend = isNext ? roster.previousIndices[index].map { before[$0] } : known[ObjectIdentifier(shared)]
+        self.current = backendList.backends.enumerated().map { index, shared in
+            let backend =
+                isNext ? backendList.previousIndices[index].map { before[$0] } : known[ObjectIdentifier(shared)]
             guard let backend else { return LoopBackend(shared, index: index) }
             backend.index = index
             return backend

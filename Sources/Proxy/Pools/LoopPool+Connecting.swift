@@ -12,8 +12,8 @@ extension LoopPool {
         if let connectionPool = self.connectionPool(to: backend, for: exchange) {
             return self.openStream(connectionPool, backend: backend, for: exchange)
         }
-        let round = AddressFailover(backend.shared, timeout: self.settings.connectTimeout, now: self.worker.now)
-        guard let round, self.connect(round, backend: backend, for: exchange) else { return false }
+        let failover = AddressFailover(backend.shared, timeout: self.settings.connectTimeout, now: self.worker.now)
+        guard let failover, self.connect(failover, backend: backend, for: exchange) else { return false }
         backend.counts.connects &+= 1
         return true
     }
@@ -21,7 +21,7 @@ extension LoopPool {
     /// Connects to one backend address.
     ///
     /// Returns false if TLS setup fails.
-    private func connect(_ round: AddressFailover, backend: LoopBackend, for exchange: Exchange) -> Bool {
+    private func connect(_ failover: AddressFailover, backend: LoopBackend, for exchange: Exchange) -> Bool {
         var tls: TLSConnectionState?
         let host = self.requestedHost(of: exchange.requestHead)
         if let pool = self.shared.tls {
@@ -33,14 +33,14 @@ extension LoopPool {
         upstream.exchange = exchange
         exchange.upstream = upstream
         if let version = self.settings.sendProxy { UpstreamProxyProtocol.prepare(upstream, version, for: exchange) }
-        upstream.connect(round, now: self.worker.now)
+        upstream.connect(failover, now: self.worker.now)
         return true
     }
 
     /// Tries the backend's next address, if any, after a connect error.
-    func connectFailed(_ upstream: UpstreamHandler, _ round: AddressFailover, _ error: any Error) {
+    func connectFailed(_ upstream: UpstreamHandler, _ failover: AddressFailover, _ error: any Error) {
         // The exchange is notified only when the last address fails.
-        switch round.failed(error, now: self.worker.now) {
+        switch failover.failed(error, now: self.worker.now) {
         case .next(let rest):
             guard let exchange = upstream.exchange else { return }
             upstream.exchange = nil
@@ -55,7 +55,7 @@ extension LoopPool {
 
     /// Hands a new connection or its error to the exchange, or pools the connection if the exchange has ended.
     func connectEnded(_ upstream: UpstreamHandler, _ result: Result<Void, any Error>) {
-        if case .success = result { upstream.opened() }
+        if case .success = result { upstream.markOpen() }
         switch (result, upstream.exchange) {
         case (.success, let exchange?):
             exchange.upstreamConnected(upstream)

@@ -15,7 +15,7 @@ extension LoopPool {
         let host = self.requestedHost(of: exchange.requestHead)
         func take(_ pinned: PinnedConnections?) -> UpstreamHandler? {
             self.takeIdle(backend: backend) {
-                $0.pinnedTo === pinned && $0.isOpen && $0.proxyHeader?.route == route && $0.host == host
+                $0.pinnedTo === pinned && $0.isOpen && $0.proxyHeader?.addressPair == route && $0.host == host
             }
         }
         let upstream = exchange.connection.pinnedConnections.flatMap { take($0) } ?? take(nil)
@@ -32,7 +32,7 @@ extension LoopPool {
     /// Closes the least recently used idle connection if the pool is full, since it may suit only another client or
     /// host.
     func evictOldestIdle(for upstream: UpstreamHandler) {
-        guard upstream.backend.idle.count >= max(1, self.settings.keepalive),
+        guard upstream.backend.idleConnections.count >= max(1, self.settings.maxIdleConnections),
             let oldest = self.takeOldestIdle(backend: upstream.backend)
         else { return }
         oldest.close()
@@ -41,7 +41,7 @@ extension LoopPool {
     /// Closes the idle connections whose PROXY header names a client that has disconnected.
     func closeDedicated(route: ProxyProtocolHeader.AddressPair?) {
         for backend in self.backends {
-            while let upstream = self.takeIdle(backend: backend, where: { $0.proxyHeader?.route == route }) {
+            while let upstream = self.takeIdle(backend: backend, where: { $0.proxyHeader?.addressPair == route }) {
                 upstream.close()
             }
         }

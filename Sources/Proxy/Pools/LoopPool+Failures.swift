@@ -16,7 +16,7 @@ extension LoopPool {
 
     /// Resets the backend's count of consecutive failures.
     func recordSuccess(backend: LoopBackend) {
-        backend.shared.streak.recordSuccess()
+        backend.shared.failureStreak.recordSuccess()
     }
 
     /// Records a backend failure.
@@ -26,9 +26,9 @@ extension LoopPool {
     func recordFailure(_ failure: BackendFailure, backend: LoopBackend, of request: @autoclosure () -> UInt64) {
         backend.counts.failures &+= 1
         backend.shared.requestFailed(failure)
-        if self.roster.isCoordinated { backend.shared.load.fail() }
-        guard let rules = self.roster.failureRules, rules.counts(failure) else { return }
-        let streak = backend.shared.streak
+        if self.backendList.isCoordinated { backend.shared.load.recordFailure() }
+        guard let rules = self.backendList.failureRules, rules.counts(failure) else { return }
+        let streak = backend.shared.failureStreak
         let isReached =
             if case .connection = failure {
                 streak.recordFailure(threshold: rules.threshold)

@@ -18,21 +18,21 @@ final class LoopPool: @unchecked Sendable {
     /// Read-only access to the snapshot for other types.
     var currentSnapshot: PoolSnapshot { self.snapshot }
     /// The snapshot's backend list.
-    var roster: PoolBackendList { self.snapshot.backendList }
+    var backendList: PoolBackendList { self.snapshot.backendList }
     /// This loop's backend objects, created on first use because thousands of pools may never get traffic here.
-    private var list: LoopBackends?
+    private var loopBackends: LoopBackends?
     /// Whether the last snapshot had every backend in service and nothing to move off them.
     private var isSteady = false
     var metrics: PoolMetrics
     var retryBudget: RetryBudget
     private let waiters = PoolWaitQueue()
-    private var isServing = false
+    private var isDispatchingQueue = false
     /// The requests waiting for a backend to recover; created on first use.
     var recoveryQueue: BackendRecoveryQueue?
     /// Sends requests mirrored to this pool; created on first use.
     private var mirrorSender: MirrorSender?
     /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.
-    private(set) var http2: HTTP2ConnectionPool?
+    private(set) var http2Pool: HTTP2ConnectionPool?
 
     /// Whether idle connections may be dedicated to a client or host, by configuration or by NTLM pinning.
     var hasDedicatedConnections: Bool
@@ -50,47 +50,49 @@ final class LoopPool: @unchecked Sendable {
         self.hasDedicatedConnections = shared.settings.partitionsConnections
         self.snapshot = snapshot
         // Share the counters, so that requests still running on the previous pool are counted here.
-        self.list = previous.map { LoopBackends(snapshot.backendList, previous: $0.list ?? $0.makeList()) }
+        self.loopBackends = previous.map {
+            LoopBackends(snapshot.backendList, previous: $0.loopBackends ?? $0.makeLoopBackends())
+        }
         self.metrics = previous?.metrics ?? PoolMetrics()
-        self.retryBudget = RetryBudget(percent: shared.settings.retryBudget, loops: worker.loopCount)
+        self.retryBudget = RetryBudget(percent: shared.settings.retryBudgetPercent, loops: worker.loopCount)
         if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol {
-            self.http2 = HTTP2ConnectionPool(pool: self)
+            self.http2Pool = HTTP2ConnectionPool(pool: self)
         }
     }
 
     /// The current backends, in order.
-    var backends: [LoopBackend] { self.list?.current ?? self.makeList().current }
+    var backends: [LoopBackend] { self.loopBackends?.current ?? self.makeLoopBackends().current }
 
     /// The current backends, or none if this loop has never used the pool.
-    var usedBackends: [LoopBackend] { self.list?.current ?? [] }
+    var usedBackends: [LoopBackend] { self.loopBackends?.current ?? [] }
 
     @inline(never)
-    private func makeList() -> LoopBackends {
-        let list = LoopBackends(self.snapshot.backendList)
-        for (index, backend) in list.current.enumerated() {
+    private func makeLoopBackends() -> LoopBackends {
+        let loopBackends = LoopBackends(self.snapshot.backendList)
+        for (index, backend) in loopBackends.current.enumerated() {
             (backend.hasFailedOver, backend.hasEndedStreams) = (
                 self.snapshot.shouldFailOver(index), self.snapshot.endsStreams[index]
             )
         }
-        self.list = list
-        return list
+        self.loopBackends = loopBackends
+        return loopBackends
     }
 
     /// The accumulated counters of removed backends.
-    var removedCounts: BackendCounts { self.list?.removedCounts ?? BackendCounts() }
+    var removedCounts: BackendCounts { self.loopBackends?.removedCounts ?? BackendCounts() }
 
     /// Installs a new snapshot and retries queued requests against it.
     func publish(_ snapshot: PoolSnapshot) {
-        let roster = self.snapshot.backendList
+        let backendList = self.snapshot.backendList
         self.snapshot = snapshot
-        if snapshot.backendList !== roster {
-            for backend in self.list?.apply(snapshot.backendList) ?? [] { self.finish(with: backend) }
+        if snapshot.backendList !== backendList {
+            for backend in self.loopBackends?.apply(snapshot.backendList) ?? [] { self.finish(with: backend) }
         }
         let wasSteady = self.isSteady
         self.isSteady = snapshot.isSteady
         if !wasSteady || !self.isSteady { self.evacuateBackends() }
         self.serveQueueOrWakePeer()
-        if snapshot.isUsable.contains(true) { self.recoveryQueue?.tryFirst() }
+        if snapshot.isUsable.contains(true) { self.recoveryQueue?.retryOldestRequest() }
     }
 
     /// Removes idle connections, exchanges and TCP streams from backends that should no longer have them.
@@ -103,14 +105,16 @@ final class LoopPool: @unchecked Sendable {
             let isEnd = self.snapshot.endsStreams[index]
             let isNew = isEnd && !backend.hasEndedStreams
             backend.hasEndedStreams = isEnd
-            if isNew { self.worker.streams.end(at: backend.shared) }
+            if isNew { self.worker.tcpStreams.end(at: backend.shared) }
         }
     }
 
     /// Whether TCP streams to a backend must be closed.
     ///
     /// A stream that is still connecting must check this too, since nothing would close it later.
-    func endsStreams(at backend: LoopBackend) -> Bool { backend.index.map { self.snapshot.endsStreams[$0] } ?? true }
+    func shouldCloseStreams(at backend: LoopBackend) -> Bool {
+        backend.index.map { self.snapshot.endsStreams[$0] } ?? true
+    }
 
     /// Cleans up after a removed backend.
     ///
@@ -142,8 +146,8 @@ final class LoopPool: @unchecked Sendable {
     // MARK: Connections
 
     /// Takes the most recently used idle connection to a backend, if any.
-    func leaseIdle(backend: LoopBackend) -> UpstreamHandler? {
-        while let upstream = backend.idle.popLast() {
+    func takeIdleConnection(backend: LoopBackend) -> UpstreamHandler? {
+        while let upstream = backend.idleConnections.popLast() {
             self.removedFromIdle(upstream)
             if upstream.isOpen {
                 self.worker.timers.clear(upstream)
@@ -155,27 +159,27 @@ final class LoopPool: @unchecked Sendable {
 
     /// Takes the most recently used idle connection that matches a condition.
     func takeIdle(backend: LoopBackend, where matches: (UpstreamHandler) -> Bool) -> UpstreamHandler? {
-        guard let index = backend.idle.lastIndex(where: matches) else { return nil }
-        return self.removedFromIdle(backend.idle.remove(at: index))
+        guard let index = backend.idleConnections.lastIndex(where: matches) else { return nil }
+        return self.removedFromIdle(backend.idleConnections.remove(at: index))
     }
 
     /// Takes the least recently used idle connection.
     func takeOldestIdle(backend: LoopBackend) -> UpstreamHandler? {
-        backend.idle.isEmpty ? nil : self.removedFromIdle(backend.idle.removeFirst())
+        backend.idleConnections.isEmpty ? nil : self.removedFromIdle(backend.idleConnections.removeFirst())
     }
 
     /// Updates the count of extra connections when one stops being idle.
     @discardableResult
     private func removedFromIdle(_ upstream: UpstreamHandler) -> UpstreamHandler {
-        if upstream.isExtra {
-            upstream.isExtra = false
-            self.worker.extraConnections -= 1
+        if upstream.isSurplus {
+            upstream.isSurplus = false
+            self.worker.surplusIdleConnectionCount -= 1
         }
         return upstream
     }
 
     /// The idle timeout in nanoseconds for connections beyond the `keepalive` limit, which absorbs bursts.
-    private static let extraIdleTimeout: UInt64 = 1_000_000_000
+    private static let surplusIdleTimeout: UInt64 = 1_000_000_000
 
     /// Keeps a connection alive for reuse, but only briefly if it exceeds the `keepalive` limit.
     ///
@@ -184,41 +188,42 @@ final class LoopPool: @unchecked Sendable {
         upstream.exchange = nil
         if self.settings.partitionsConnections, !upstream.isStream { self.evictOldestIdle(for: upstream) }
         let backend = upstream.backend
-        let isExtra = backend.idle.count >= self.settings.keepalive
+        let isExtra = backend.idleConnections.count >= self.settings.maxIdleConnections
         guard upstream.isOpen, !upstream.isStream, self.connectionPool(to: backend) == nil,
             upstream.generation == backend.generation, self.allowsKeepAlive(backend: backend),
             backend.shared.allowsKeepAlive(now: now),
-            !isExtra || self.worker.mayKeepExtra
+            !isExtra || self.worker.canKeepSurplusConnection
         else {
             upstream.close()
             return
         }
         upstream.isReused = true
         if isExtra {
-            upstream.isExtra = true
-            self.worker.extraConnections += 1
+            upstream.isSurplus = true
+            self.worker.surplusIdleConnectionCount += 1
         }
-        backend.idle.append(upstream)
+        backend.idleConnections.append(upstream)
         let isBrief = isExtra && upstream.pinnedTo == nil
-        let time = isBrief ? min(Self.extraIdleTimeout, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
+        let time =
+            isBrief ? min(Self.surplusIdleTimeout, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
         self.worker.timers.set(upstream, now: now, after: time)
         upstream.resumeReading()
     }
 
     /// Removes an idle connection that has closed.
     func removeIdle(_ upstream: UpstreamHandler) {
-        if let index = upstream.backend.idle.lastIndex(where: { $0 === upstream }) {
-            self.removedFromIdle(upstream.backend.idle.remove(at: index))
+        if let index = upstream.backend.idleConnections.lastIndex(where: { $0 === upstream }) {
+            self.removedFromIdle(upstream.backend.idleConnections.remove(at: index))
         }
     }
 
     /// Closes a backend's idle connections.
     func closeIdle(_ backend: LoopBackend) {
-        let connections = backend.idle
-        backend.idle = []
+        let connections = backend.idleConnections
+        backend.idleConnections = []
         for upstream in connections { self.removedFromIdle(upstream).close() }
         self.mirrorSender?.closeIdle(backend)
-        self.http2?.drain(backend)
+        self.http2Pool?.drain(backend)
         // The backend may restart with different protocol support.
         backend.usesHTTP1 = false
         backend.lacksExtendedConnect = false
@@ -248,12 +253,12 @@ final class LoopPool: @unchecked Sendable {
 
     /// Returns the number of idle HTTP/1.1 and HTTP/2 connections to a backend.
     func idleCount(of backend: LoopBackend) -> Int {
-        backend.idle.count + backend.connections.count(where: \.isIdle)
+        backend.idleConnections.count + backend.http2Connections.count(where: \.isIdle)
     }
 
     /// Whether connections to a backend may be kept idle.
     func allowsKeepAlive(backend: LoopBackend) -> Bool {
-        guard let index = backend.index, self.settings.keepalive > 0 else { return false }
+        guard let index = backend.index, self.settings.maxIdleConnections > 0 else { return false }
         return self.snapshot.keepsConnections[index] && !self.worker.isStopped && !self.isRetired
     }
 
@@ -261,13 +266,13 @@ final class LoopPool: @unchecked Sendable {
 
     /// Chooses a backend and counts the request as in flight there.
     func acquire(key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
-        guard self.acquireSlot() else { return .full }
+        guard self.acquireConnectionSlot() else { return .full }
         let pick = self.snapshot.table.acquire(key: key, random: &self.worker.random, tried: tried.indices)
         return self.lease(pick, now: now)
     }
 
     /// Takes a slot in the pool-wide limit, or returns false if the pool is full.
-    func acquireSlot() -> Bool { self.shared.slots?.acquire() ?? true }
+    func acquireConnectionSlot() -> Bool { self.shared.requestSlots?.acquire() ?? true }
 
     /// Converts a pick into a lease.
     ///
@@ -277,11 +282,11 @@ final class LoopPool: @unchecked Sendable {
         case .backend(let index):
             return .backend(Lease(self.backends[index], of: self, now: now))
         case .full:
-            self.shared.slots?.release()
+            self.shared.requestSlots?.release()
             return .full
         case .none:
-            self.shared.slots?.release()
-            if self.roster.isIncomplete { self.shared.requestResolution(now: now) }
+            self.shared.requestSlots?.release()
+            if self.backendList.isIncomplete { self.shared.requestResolution(now: now) }
             return .none
         }
     }
@@ -291,13 +296,13 @@ final class LoopPool: @unchecked Sendable {
     /// Only ``Lease`` calls this.
     func leaseEnded(at backend: LoopBackend, began: UInt64) {
         let load = backend.shared.load
-        if self.roster.isCoordinated {
+        if self.backendList.isCoordinated {
             let now = self.worker.now
-            load.end(nanoseconds: now > began ? now - began : 0)
+            load.recordCompletion(nanoseconds: now > began ? now - began : 0)
         } else {
             load.decrement()
         }
-        self.shared.slots?.release()
+        self.shared.requestSlots?.release()
         self.slotFreed()
     }
 
@@ -313,32 +318,32 @@ final class LoopPool: @unchecked Sendable {
     /// Takes a request out of the queue, for whatever reason.
     func dequeue(_ client: any PoolWaiter) {
         guard self.waiters.remove(client) else { return }
-        self.shared.leaveQueue(loop: self.worker.index, oldest: self.waiters.oldest)
+        self.shared.leaveQueue(loop: self.worker.index, oldest: self.waiters.oldestArrivalTime)
     }
 
     /// Whether any event loop has a request queued for this pool.
-    var hasWaiting: Bool { self.roster.hasLimits && self.shared.waiting > 0 }
+    var hasQueuedRequests: Bool { self.backendList.hasLimits && self.shared.queuedRequestCount > 0 }
 
     /// The pool with the same name after a reload, or nil if the pool was removed.
     var successor: LoopPool? { self.worker.pools.first { $0.settings.name == self.settings.name } }
 
     /// This pool, or the one that a reload has put in its place.
-    var latest: LoopPool { self.isRetired ? self.successor ?? self : self }
+    var latestVersion: LoopPool { self.isRetired ? self.successor ?? self : self }
 
     /// Offers a freed slot to the queued requests of this pool or its successor.
     private func slotFreed() {
         let pool = self.isRetired ? self.successor : self
-        guard let pool, pool.roster.hasLimits, pool.shared.hasWaitersAfterRelease() else { return }
+        guard let pool, pool.backendList.hasLimits, pool.shared.hasWaitersAfterRelease() else { return }
         pool.dispatchQueued()
     }
 
     /// Lets the loop with the oldest queued request try to take a free slot.
     func dispatchQueued() {
-        guard let loop = self.shared.loopWithOldest(preferring: self.worker.index) else { return }
+        guard let loop = self.shared.loopWithOldestWaiter(preferring: self.worker.index) else { return }
         if loop == self.worker.index {
             self.serveQueueOrWakePeer()
         } else {
-            self.worker.wakeWaiting(self.shared, loop: loop)
+            self.worker.wakeQueuedRequests(self.shared, loop: loop)
         }
     }
 
@@ -346,26 +351,27 @@ final class LoopPool: @unchecked Sendable {
     ///
     /// Capacity can remain because the queued requests have been canceled or have already tried the free backend.
     func serveQueueOrWakePeer() {
-        guard self.serveWaiting(), self.shared.waiting > 0, let loop = self.shared.loop(behind: self.worker.index)
+        guard self.serveQueue(), self.shared.queuedRequestCount > 0,
+            let loop = self.shared.loop(behind: self.worker.index)
         else {
             return
         }
-        self.worker.wakeWaiting(self.shared, loop: loop)
+        self.worker.wakeQueuedRequests(self.shared, loop: loop)
     }
 
     /// Dispatches queued requests, oldest first, until the pool is full.
     ///
     /// Returns true if slots may remain.
-    private func serveWaiting() -> Bool {
+    private func serveQueue() -> Bool {
         // Not reentrant: if an attempt fails immediately, the running loop reuses its slot.
-        guard !self.isServing else { return false }
-        self.isServing = true
-        defer { self.isServing = false }
+        guard !self.isDispatchingQueue else { return false }
+        self.isDispatchingQueue = true
+        defer { self.isDispatchingQueue = false }
         var candidate = self.waiters.first
         while let client = candidate {
             if client.retryPick() {
                 candidate = self.waiters.first
-            } else if client.tried.isEmpty {
+            } else if client.triedBackends.isEmpty {
                 return false
             } else {
                 // This request has already tried the backends with free slots, but later requests may use them.

@@ -31,7 +31,7 @@ struct PoolSupervisorFactory: Sendable {
             stickyKeys: stickyKeys,
             tls: tls,
             previous: previous?.shared,
-            connectFailures: self.environment.connectFailures
+            connectFailures: self.environment.onConnectFailure
         )
         let (workers, publisher) = (self.workers, self.publisher)
         let supervisor = PoolSupervisor(
@@ -41,17 +41,19 @@ struct PoolSupervisorFactory: Sendable {
             logger: self.logger,
             seed: seed,
             previous: previous,
-            loops: PoolSupervisor.EventLoopCallbacks(
+            loopCallbacks: PoolSupervisor.EventLoopCallbacks(
                 publish: { publisher.publish($0, for: shared) },
                 wakeQueuedRequests: {
-                    guard shared.waiting > 0, let worker = workers.first else { return }
+                    guard shared.queuedRequestCount > 0, let worker = workers.first else { return }
                     worker.eventLoop.execute { worker.dispatchQueued(in: shared) }
                 },
                 endStreams: { backend in
-                    for worker in workers { worker.eventLoop.execute { worker.streams.end(at: backend) } }
+                    for worker in workers { worker.eventLoop.execute { worker.tcpStreams.end(at: backend) } }
                 },
                 addressesChanged: { backend in
-                    for worker in workers { worker.eventLoop.execute { worker.backendMoved(backend, of: shared) } }
+                    for worker in workers {
+                        worker.eventLoop.execute { worker.backendAddressesChanged(backend, of: shared) }
+                    }
                 },
                 closeIdleConnections: { [controlLoop] backend, done in
                     let counts = workers.map { worker in

@@ -9,7 +9,7 @@ final class PoolWaitQueue {
     private unowned(unsafe) var last: (any PoolWaiter)?
 
     /// The arrival time of the oldest waiter in monotonic nanoseconds, or `UInt64.max` if there is none.
-    var oldest: UInt64 { self.first?.arrivalTime ?? .max }
+    var oldestArrivalTime: UInt64 { self.first?.arrivalTime ?? .max }
 
     /// Inserts a waiter, which must not be queued yet, in arrival order.
     func insert(_ client: any PoolWaiter) {

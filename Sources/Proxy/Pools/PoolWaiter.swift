@@ -1,6 +1,6 @@
 /// A request or TCP stream that can wait in a pool's queue.
 protocol PoolWaiter: AnyObject {
-    var tried: TriedBackends { get }
+    var triedBackends: TriedBackends { get }
     /// The arrival time in monotonic nanoseconds.
     ///
     /// The oldest waiter is served first.
@@ -23,6 +23,6 @@ protocol PoolWaiter: AnyObject {
 /// The intrusive list links of a waiter in a pool's queue.
 struct QueueLinks {
     var isWaiting = false
-    var after: (any PoolWaiter)?
-    unowned(unsafe) var before: (any PoolWaiter)?
+    var next: (any PoolWaiter)?
+    unowned(unsafe) var previous: (any PoolWaiter)?
 }

@@ -5,24 +5,24 @@ import Statistics
 /// One listener's counters on one event loop, merged across loops for reports.
 struct ListenerMetrics: Sendable {
     /// Open client connections or UDP sessions.
-    var connections: Int = 0
+    var openConnections: Int = 0
     /// Open upgraded connections, such as WebSockets.
-    var tunnels: Int = 0
+    var openTunnels: Int = 0
     /// Client connections accepted, or sessions begun.
-    var accepted: UInt64 = 0
+    var acceptedConnections: UInt64 = 0
     /// Failures to accept, such as too many open files.
     var acceptFailures: UInt64 = 0
     /// Local errors and aborts before a pool was chosen, indexed by ``LocalResponseReason``.
-    var reasons: [UInt64] = Array(repeating: 0, count: LocalResponseReason.allCases.count)
+    var errorsByReason: [UInt64] = Array(repeating: 0, count: LocalResponseReason.allCases.count)
     /// TLS handshakes that were completed.
-    var handshakes: UInt64 = 0
+    var completedHandshakes: UInt64 = 0
     /// TLS handshakes that failed, by ``HandshakeFailure``.
     var handshakeFailures: [UInt64] = Array(repeating: 0, count: HandshakeFailure.allCases.count)
 
     /// Requests by ``HTTPVersion``.
-    var versions = SIMD4<UInt64>()
+    var requestsByVersion = SIMD4<UInt64>()
     /// QUIC packets, indexed by ``QUICPacketOutcome``.
-    private(set) var packets: [UInt64] = Array(repeating: 0, count: QUICPacketOutcome.allCases.count)
+    private(set) var packetsByOutcome: [UInt64] = Array(repeating: 0, count: QUICPacketOutcome.allCases.count)
 
     /// The counters of a UDP listener.
     var datagrams = DatagramMetrics()
@@ -31,27 +31,27 @@ struct ListenerMetrics: Sendable {
     private(set) var directResponses: [Int: UInt64] = [:]
 
     /// Requests by the index of the route that they matched; taken from ``RouteCounts`` for a report.
-    var routes: [UInt64] = []
+    var requestsByRoute: [UInt64] = []
 
     mutating func countPackets(_ count: Int, _ outcome: QUICPacketOutcome) {
-        self.packets[outcome.rawValue] &+= UInt64(count)
+        self.packetsByOutcome[outcome.rawValue] &+= UInt64(count)
     }
 
     mutating func countDirectResponse(status: Int) { self.directResponses[status, default: 0] &+= 1 }
 
     mutating func merge(_ other: ListenerMetrics) {
-        self.connections += other.connections
-        self.tunnels += other.tunnels
-        self.accepted &+= other.accepted
+        self.openConnections += other.openConnections
+        self.openTunnels += other.openTunnels
+        self.acceptedConnections &+= other.acceptedConnections
         self.acceptFailures &+= other.acceptFailures
-        for (index, count) in other.reasons.enumerated() { self.reasons[index] &+= count }
+        for (index, count) in other.errorsByReason.enumerated() { self.errorsByReason[index] &+= count }
         self.directResponses.merge(other.directResponses) { $0 &+ $1 }
-        while self.routes.count < other.routes.count { self.routes.append(0) }
-        for (index, count) in other.routes.enumerated() { self.routes[index] &+= count }
+        while self.requestsByRoute.count < other.requestsByRoute.count { self.requestsByRoute.append(0) }
+        for (index, count) in other.requestsByRoute.enumerated() { self.requestsByRoute[index] &+= count }
         self.datagrams.merge(other.datagrams)
-        self.versions &+= other.versions
-        for (index, count) in other.packets.enumerated() { self.packets[index] &+= count }
-        self.handshakes &+= other.handshakes
+        self.requestsByVersion &+= other.requestsByVersion
+        for (index, count) in other.packetsByOutcome.enumerated() { self.packetsByOutcome[index] &+= count }
+        self.completedHandshakes &+= other.completedHandshakes
         for (index, count) in other.handshakeFailures.enumerated() { self.handshakeFailures[index] &+= count }
     }
 }
@@ -59,22 +59,26 @@ struct ListenerMetrics: Sendable {
 extension ListenerReport {
     /// Fills in the merged event loop counters.
     mutating func add(_ metrics: ListenerMetrics) {
-        self.connections = metrics.connections
-        self.tunnels = metrics.tunnels
-        self.accepted = Int(clamping: metrics.accepted)
+        self.connections = metrics.openConnections
+        self.tunnels = metrics.openTunnels
+        self.accepted = Int(clamping: metrics.acceptedConnections)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
-        self.reasons = metrics.reasons.named(LocalResponseReason.names)
+        self.errorsByReason = metrics.errorsByReason.keyedByName(LocalResponseReason.names)
         for (status, count) in metrics.directResponses { self.localResponses["\(status)"] = Int(clamping: count) }
-        self.handshakeFailures = metrics.handshakeFailures.named(HandshakeFailure.allCases.map(\.name))
-        let versions = HTTPVersion.allCases.filter { metrics.versions[$0.rawValue] > 0 }.map {
-            VersionCount("\($0.number)", requests: Int(clamping: metrics.versions[$0.rawValue]))
+        self.handshakeFailures = metrics.handshakeFailures.keyedByName(HandshakeFailure.allCases.map(\.name))
+        let versions = HTTPVersion.allCases.filter { metrics.requestsByVersion[$0.rawValue] > 0 }.map {
+            VersionCount("\($0.number)", requests: Int(clamping: metrics.requestsByVersion[$0.rawValue]))
         }
         self.versions = versions.isEmpty ? nil : versions
-        self.packets = metrics.packets.named(QUICPacketOutcome.allCases.map(\.name))
-        let failures = self.acceptFailures + self.reasons.values.reduce(0, +)
-        self.traffic = TrafficStats(requests: metrics.accepted, failures: UInt64(failures), inFlight: self.connections)
+        self.packets = metrics.packetsByOutcome.keyedByName(QUICPacketOutcome.allCases.map(\.name))
+        let failures = self.acceptFailures + self.errorsByReason.values.reduce(0, +)
+        self.traffic = TrafficStats(
+            requests: metrics.acceptedConnections,
+            failures: UInt64(failures),
+            inFlight: self.connections
+        )
         self.datagrams = self.kind == "udp" ? metrics.datagrams.report : nil
-        for (index, count) in metrics.routes.enumerated() where self.routes.indices.contains(index) {
+        for (index, count) in metrics.requestsByRoute.enumerated() where self.routes.indices.contains(index) {
             self.routes[index].requests = Int(clamping: count)
             self.routes[index].traffic = TrafficStats(requests: count, failures: 0, inFlight: 0)
         }

@@ -8,20 +8,20 @@ extension ListenerReport {
         self.name = listener.name
         self.kind = listener.sessions != nil ? "udp" : listener.streams != nil ? "tcp" : "http"
         self.isSecure = listener.tls != nil
-        self.limit = Self.limits(listener.rateLimit, listener.clientLimit)
+        self.limit = Self.limitSummary(listener.rateLimit, listener.clientLimit)
         self.routes =
             listener.streams.map { routes in
                 routes.map { RouteReport(match: $0.summary, target: pools[$0.pool], limit: nil) }
             }
             ?? listener.routeGroups.joined().map { route in
-                let target = route.destination(pools: pools)
-                let limit = Self.limits(route.rateLimit, route.clientLimit)
+                let target = route.targetSummary(pools: pools)
+                let limit = Self.limitSummary(route.rateLimit, route.clientLimit)
                 return RouteReport(match: route.match.summary, target: target, limit: limit)
             }
     }
 
     /// Summarizes the limits, such as `100 per 1s by client_ip, 20 at a time by client_ip`; nil if there are none.
-    private static func limits(_ rate: RateLimit?, _ clients: ClientLimit?) -> String? {
+    private static func limitSummary(_ rate: RateLimit?, _ clients: ClientLimit?) -> String? {
         let texts = [rate?.summary, clients.map { "\($0.connections) at a time by \($0.key.summary)" }]
         return texts.contains { $0 != nil } ? texts.compactMap(\.self).joined(separator: ", ") : nil
     }
@@ -88,7 +88,7 @@ extension Route.Host {
 }
 
 extension Route {
-    fileprivate func destination(pools: [String]) -> String {
+    fileprivate func targetSummary(pools: [String]) -> String {
         guard self.files != nil else { return self.target.summary(pools: pools) }
         return self.target == .respond(Self.notFoundResponse) ? "files" : "files, \(self.target.summary(pools: pools))"
     }

@@ -14,10 +14,10 @@ struct MergedLoopMetrics: Sendable {
     /// Each entry retains its backend so that the identifier cannot be reused.
     var backends: [ObjectIdentifier: LoopBackendCounts] = [:]
     /// The counters of removed backends, by pool.
-    var removed: [String: BackendCounts] = [:]
+    var removedBackendCounts: [String: BackendCounts] = [:]
     var listeners: [String: ListenerMetrics] = [:]
     var streams: [String: StreamTotals] = [:]
-    var exchanges = 0
+    var exchangeCount = 0
 
     /// Collects the counters from all event loops concurrently.
     init(of workers: [Worker], only selection: MetricsSelection) async {
@@ -31,7 +31,9 @@ struct MergedLoopMetrics: Sendable {
         self.pools.reserveCapacity(part.pools.count)
         for pool in part.pools {
             self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
-            if pool.removed != BackendCounts() { self.removed[pool.name, default: BackendCounts()].add(pool.removed) }
+            if pool.removedBackendCounts != BackendCounts() {
+                self.removedBackendCounts[pool.name, default: BackendCounts()].add(pool.removedBackendCounts)
+            }
             for backend in pool.backends {
                 let key = ObjectIdentifier(backend.backend)
                 if self.backends[key]?.add(backend) == nil { self.backends[key] = backend }
@@ -41,15 +43,15 @@ struct MergedLoopMetrics: Sendable {
             self.listeners[name, default: ListenerMetrics()].merge(metrics)
             self.streams[name, default: StreamTotals()].merge(streams)
         }
-        self.exchanges += part.exchanges
+        self.exchangeCount += part.exchangeCount
     }
 
     /// Counts backends as removed if they are in none of these lists, even if an event loop still has them.
-    mutating func foldRemovedBackends(except rosters: [PoolBackendList]) {
+    mutating func foldRemovedBackends(except backendLists: [PoolBackendList]) {
         guard !self.backends.isEmpty else { return }
-        let current = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
+        let current = Set(backendLists.flatMap { $0.backends.map { ObjectIdentifier($0) } })
         for (key, sum) in self.backends where !current.contains(key) {
-            self.removed[sum.pool, default: BackendCounts()].add(sum.counts)
+            self.removedBackendCounts[sum.pool, default: BackendCounts()].add(sum.counts)
         }
     }
 }
@@ -58,13 +60,13 @@ struct MergedLoopMetrics: Sendable {
 struct MetricsSelection: Sendable {
     /// The names of consecutive pools, beginning at `startIndex`.
     var pools: [String] = []
-    var start = 0
+    var startIndex = 0
     /// Nil for all backends of these pools.
     var backends: Set<ObjectIdentifier>?
-    var hasListeners = false
+    var includesListeners = false
 
     fileprivate func pools(of worker: Worker) -> [LoopPool] {
-        let expected = worker.pools.dropFirst(self.start).prefix(self.pools.count)
+        let expected = worker.pools.dropFirst(self.startIndex).prefix(self.pools.count)
         guard !expected.elementsEqual(self.pools, by: { $0.settings.name == $1 }) else { return Array(expected) }
         // A reload has changed the pool list, so look the pools up by name.
         let names = Set(self.pools)
@@ -79,38 +81,47 @@ private struct LoopMetricsSnapshot: Sendable {
     struct Pool: Sendable {
         let name: String
         let metrics: PoolMetrics
-        let removed: BackendCounts
+        let removedBackendCounts: BackendCounts
         let backends: [LoopBackendCounts]
     }
 
     let pools: [Pool]
     let listeners: [(name: String, metrics: ListenerMetrics, streams: StreamTotals)]
-    let exchanges: Int
+    let exchangeCount: Int
 
     init(_ worker: Worker, only selection: MetricsSelection) {
         let now = WallClock.seconds
         self.pools = selection.pools(of: worker).map { pool in
             let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
                 guard selection.backends?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
-                let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions?.count(now: now))
+                let (idleConnectionCount, sessions) = (
+                    pool.idleCount(of: backend), backend.recentStickySessions?.count(now: now)
+                )
                 // Skip unused backends, which are the majority in a large pool.
-                guard backend.counts != BackendCounts() || backend.duration != nil || idle > 0 || sessions != nil
+                guard
+                    backend.counts != BackendCounts() || backend.durationHistogram != nil || idleConnectionCount > 0
+                        || sessions != nil
                 else { return nil }
                 return LoopBackendCounts(
                     backend: backend.shared,
                     pool: pool.settings.name,
                     counts: backend.counts,
-                    idle: idle,
-                    duration: backend.duration,
+                    idleConnectionCount: idleConnectionCount,
+                    duration: backend.durationHistogram,
                     sessions: sessions
                 )
             }
-            let (metrics, removed) = (pool.metrics, pool.removedCounts)
-            return Pool(name: pool.settings.name, metrics: metrics, removed: removed, backends: backends)
+            let (metrics, removedBackendCounts) = (pool.metrics, pool.removedCounts)
+            return Pool(
+                name: pool.settings.name,
+                metrics: metrics,
+                removedBackendCounts: removedBackendCounts,
+                backends: backends
+            )
         }
-        let listeners = selection.hasListeners ? worker.listeners : []
+        let listeners = selection.includesListeners ? worker.listeners : []
         self.listeners = listeners.map { ($0.name, $0.reportedMetrics, $0.streamCounters.totals) }
-        self.exchanges = worker.exchangeCount
+        self.exchangeCount = worker.exchangeCount
     }
 }
 
@@ -118,13 +129,13 @@ struct LoopBackendCounts: Sendable {
     let backend: SharedBackend
     let pool: String
     var counts: BackendCounts
-    var idle: Int
+    var idleConnectionCount: Int
     var duration: DurationHistogram?
     var sessions: SessionCount?
 
     mutating func add(_ other: LoopBackendCounts) {
         self.counts.add(other.counts)
-        self.idle += other.idle
+        self.idleConnectionCount += other.idleConnectionCount
         if let sessions = other.sessions { self.sessions = self.sessions?.merged(with: sessions) ?? sessions }
         guard let duration = other.duration else { return }
         if self.duration?.merge(duration) == nil { self.duration = duration }

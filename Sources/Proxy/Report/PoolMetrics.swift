@@ -5,9 +5,9 @@ import Statistics
 /// One pool's counters on one event loop, merged across loops for reports.
 struct PoolMetrics: Sendable {
     /// Responses by their status codes.
-    private(set) var responses = SparseCounts()
+    private(set) var responsesByStatus = SparseCounts()
     /// Local errors and aborts, by ``LocalResponseReason``.
-    var reasons = SparseCounts()
+    var errorsByReason = SparseCounts()
     /// Rejected backend responses, by the rule they violated.
     var invalidResponses: [String: UInt64] = [:]
     /// From the end of a request's head to the end of its response.
@@ -15,9 +15,9 @@ struct PoolMetrics: Sendable {
     var requestBytes: UInt64 = 0
     var responseBytes: UInt64 = 0
     /// Sticky session outcomes, by ``StickySession/Result``; empty in pools without sticky cookies.
-    private(set) var sessions: [UInt64] = []
+    private(set) var stickySessionOutcomes: [UInt64] = []
     /// Requests mirrored to this pool.
-    var mirrors: UInt64 = 0
+    var mirroredRequests: UInt64 = 0
     /// Mirrored requests dropped for body size, the concurrency limit or lack of a backend.
     var mirrorsDropped: UInt64 = 0
     /// Retries denied by the pool's budget or limit.
@@ -25,27 +25,31 @@ struct PoolMetrics: Sendable {
 
     /// Counts a response; codes outside 100 to 999 do not occur.
     mutating func countResponse(status: Int) {
-        if (100...999).contains(status) { self.responses.add(status) }
+        if (100...999).contains(status) { self.responsesByStatus.add(status) }
     }
 
     mutating func countSession(_ result: StickySession.Result) {
-        if self.sessions.isEmpty { self.sessions = StickySession.Result.allCases.map { _ in 0 } }
-        self.sessions[Int(result.rawValue)] &+= 1
+        if self.stickySessionOutcomes.isEmpty {
+            self.stickySessionOutcomes = StickySession.Result.allCases.map { _ in 0 }
+        }
+        self.stickySessionOutcomes[Int(result.rawValue)] &+= 1
     }
 
     mutating func merge(_ other: PoolMetrics) {
-        self.responses.merge(other.responses)
-        self.reasons.merge(other.reasons)
+        self.responsesByStatus.merge(other.responsesByStatus)
+        self.errorsByReason.merge(other.errorsByReason)
         self.invalidResponses.merge(other.invalidResponses, uniquingKeysWith: &+)
-        if self.sessions.isEmpty {
-            self.sessions = other.sessions
+        if self.stickySessionOutcomes.isEmpty {
+            self.stickySessionOutcomes = other.stickySessionOutcomes
         } else {
-            for (index, count) in other.sessions.enumerated() { self.sessions[index] &+= count }
+            for (index, count) in other.stickySessionOutcomes.enumerated() {
+                self.stickySessionOutcomes[index] &+= count
+            }
         }
         self.duration.merge(other.duration)
         self.requestBytes &+= other.requestBytes
         self.responseBytes &+= other.responseBytes
-        self.mirrors &+= other.mirrors
+        self.mirroredRequests &+= other.mirroredRequests
         self.mirrorsDropped &+= other.mirrorsDropped
         self.retriesRefused &+= other.retriesRefused
     }
@@ -54,20 +58,20 @@ struct PoolMetrics: Sendable {
 /// Counters for a sparse set of integers, such as status codes.
 struct SparseCounts: Sendable {
     /// Sorted in ascending order, so status 200 is nearly always found first.
-    private(set) var all: [(number: Int, count: UInt64)] = []
+    private(set) var entries: [(number: Int, count: UInt64)] = []
 
     mutating func add(_ number: Int, times: UInt64 = 1) {
         var index = 0
-        while index < self.all.count, self.all[index].number < number { index += 1 }
-        if index < self.all.count, self.all[index].number == number {
-            self.all[index].count &+= times
+        while index < self.entries.count, self.entries[index].number < number { index += 1 }
+        if index < self.entries.count, self.entries[index].number == number {
+            self.entries[index].count &+= times
         } else {
-            self.all.insert((number, times), at: index)
+            self.entries.insert((number, times), at: index)
         }
     }
 
     mutating func merge(_ other: Self) {
-        for (number, count) in other.all { self.add(number, times: count) }
+        for (number, count) in other.entries { self.add(number, times: count) }
     }
 }
 
@@ -76,18 +80,20 @@ extension PoolReport {
     ///
     /// The backends must already be set.
     mutating func add(_ metrics: PoolMetrics) {
-        for (status, count) in metrics.responses.all { self.responses["\(status)"] = Int(clamping: count) }
-        for (reason, count) in metrics.reasons.all {
-            self.reasons["\(LocalResponseReason.names[reason])"] = Int(clamping: count)
+        for (status, count) in metrics.responsesByStatus.entries { self.responses["\(status)"] = Int(clamping: count) }
+        for (reason, count) in metrics.errorsByReason.entries {
+            self.errorsByReason["\(LocalResponseReason.names[reason])"] = Int(clamping: count)
         }
         self.invalidResponses = metrics.invalidResponses.mapValues { Int(clamping: $0) }
         self.duration = metrics.duration.report
         self.requestBytes = Int(clamping: metrics.requestBytes)
         self.responseBytes = Int(clamping: metrics.responseBytes)
         // Include zero counts too.
-        let sessions = zip(StickySession.Result.allCases, metrics.sessions).map { ("\($0.name)", Int(clamping: $1)) }
-        self.sessions = Dictionary(uniqueKeysWithValues: sessions)
-        self.mirrors = Int(clamping: metrics.mirrors)
+        let sessions = zip(StickySession.Result.allCases, metrics.stickySessionOutcomes).map {
+            ("\($0.name)", Int(clamping: $1))
+        }
+        self.stickyOutcomes = Dictionary(uniqueKeysWithValues: sessions)
+        self.mirroredRequests = Int(clamping: metrics.mirroredRequests)
         self.mirrorsDropped = Int(clamping: metrics.mirrorsDropped)
         self.retriesRejected = Int(clamping: metrics.retriesRefused)
         self.traffic = self.traffic(durations: metrics.duration.counts)
@@ -116,7 +122,7 @@ extension LocalResponseReason {
 
 extension [UInt64] {
     /// Returns the nonzero counts, keyed by name.
-    func named(_ names: [StaticString]) -> [String: Int] {
+    func keyedByName(_ names: [StaticString]) -> [String: Int] {
         var counts: [String: Int] = [:]
         for (name, count) in zip(names, self) where count > 0 { counts["\(name)"] = Int(clamping: count) }
         return counts
@@ -126,17 +132,17 @@ extension [UInt64] {
 /// A histogram of durations with fixed buckets.
 struct DurationHistogram: Sendable {
     /// The bucket bounds in microseconds: 0.5 ms to 60 s, about three per decade.
-    static let bounds: [UInt32] = TrafficStats.bounds
+    static let bounds: [UInt32] = TrafficStats.durationBucketBounds
     /// Storage shared by all histograms until their first write.
-    private static let noCounts = [UInt64](repeating: 0, count: Self.bounds.count + 1)
+    private static let zeroCounts = [UInt64](repeating: 0, count: Self.bounds.count + 1)
     private static let emptyReport = Histogram(
         bounds: Self.bounds.map { Double($0) / 1_000_000 },
-        counts: Self.noCounts.map { Int($0) },
+        counts: Self.zeroCounts.map { Int($0) },
         sum: 0
     )
 
     /// The count per bucket, with an overflow bucket last.
-    private(set) var counts = Self.noCounts
+    private(set) var counts = Self.zeroCounts
     private(set) var sumMicroseconds: UInt64 = 0
 
     /// Counts one duration in nanoseconds.

@@ -19,24 +19,24 @@ extension ProxyServer {
 
     /// A copy of one pool supervisor's state.
     private struct SupervisorState: Sendable {
-        let roster: PoolBackendList
+        let backendList: PoolBackendList
         /// Empty if the report omits the backends.
         let backends: [SupervisedBackend]
-        let formerChecks: HealthCheckCounters
+        let removedCheckCounts: HealthCheckCounters
         /// Each backend's in-flight requests from other members.
         let remoteInFlight: [Int]
         /// The fraction of its weight that each backend gets during slow start.
         let slowStartFactors: [Double]
-        let leaving: [RemovedBackend]
+        let removedBackends: [RemovedBackend]
 
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
-            self.roster = supervisor.backendList
+            self.backendList = supervisor.backendList
             self.backends = withBackends ? supervisor.backends : []
-            self.formerChecks = supervisor.removedCheckCounts
+            self.removedCheckCounts = supervisor.removedCheckCounts
             self.remoteInFlight = self.backends.indices.map(supervisor.remoteInFlightCount)
             let now = supervisor.now()
             self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor($0, now: now) }
-            self.leaving = supervisor.removedBackends.filter { $0.shared.load.inFlight > 0 }
+            self.removedBackends = supervisor.removedBackends.filter { $0.shared.load.inFlight > 0 }
         }
     }
 
@@ -45,7 +45,7 @@ extension ProxyServer {
     /// It does not include log messages, discovery sources or readiness.
     package func report() async -> NodeReport {
         var pools: [PoolReport] = []
-        var report = await self.report(isWhole: true) { pools += $0 }
+        var report = await self.report(includesAllBackends: true) { pools += $0 }
         report.pools = pools
         return report
     }
@@ -54,18 +54,18 @@ extension ProxyServer {
     ///
     /// Unless `includesAllBackends` is set, Ingress and container pools without health checks omit their backends
     /// until their first request, since there may be tens of thousands.
-    package func report(isWhole: Bool, take: ([PoolReport]) -> Void) async -> NodeReport {
+    package func report(includesAllBackends: Bool, take: ([PoolReport]) -> Void) async -> NodeReport {
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
             (state.supervisors, state.describeListeners(), state.listeners)
         }
         var report = NodeReport()
         for start in stride(from: 0, to: supervisors.count, by: Self.reportBatchSize) {
             let some = Array(supervisors.dropFirst(start).prefix(Self.reportBatchSize))
-            let pools = await self.reports(of: some, from: start, isWhole: isWhole)
+            let pools = await self.reports(of: some, from: start, includesAllBackends: includesAllBackends)
             for pool in pools { report.traffic += pool.traffic }
             take(pools)
         }
-        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(hasListeners: true))
+        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(includesListeners: true))
         let addresses = self.listeners
         report.listeners = listeners.map { listener in
             var listener = listener
@@ -75,7 +75,7 @@ extension ProxyServer {
             guard let tls = secured.first(where: { $0.name == listener.name })?.tls else { return listener }
             report.certificates += tls.identities.map { CertificateInUse($0, of: "listener \(listener.name)") }
             if !tls.identities.isEmpty {
-                listener.handshakes = Int(clamping: counts.listeners[listener.name]?.handshakes ?? 0)
+                listener.handshakes = Int(clamping: counts.listeners[listener.name]?.completedHandshakes ?? 0)
             }
             listener.crlExpiries = tls.crlExpiries
             return listener
@@ -84,9 +84,9 @@ extension ProxyServer {
             let pool = supervisor.shared
             return pool.tls?.identity.map { CertificateInUse($0, of: "pool \(pool.settings.name)") }
         }
-        report.inFlight = counts.exchanges
+        report.inFlight = counts.exchangeCount
         report.addLocalTraffic()
-        let (losses, spans) = (self.accessLogCounts.current, self.spans.counts)
+        let (losses, spans) = (self.accessLogLosses.current, self.spanExporter.counts)
         report.accessLogDroppedBytes = Int(clamping: losses.bytes)
         report.accessLogFailures = Int(clamping: losses.failures)
         report.regexesOverBudget = RegularExpression.abortedMatchCount
@@ -96,21 +96,24 @@ extension ProxyServer {
     }
 
     /// Reports one batch of pools, the first of which has index `start`.
-    private func reports(of supervisors: [PoolSupervisor], from start: Int, isWhole: Bool) async -> [PoolReport] {
-        let selection = MetricsSelection(pools: supervisors.map(\.shared.settings.name), start: start)
+    private func reports(of supervisors: [PoolSupervisor], from start: Int, includesAllBackends: Bool) async
+        -> [PoolReport]
+    {
+        let selection = MetricsSelection(pools: supervisors.map(\.shared.settings.name), startIndex: start)
         var counts = await MergedLoopMetrics(of: self.workers, only: selection)
         let used = Set(counts.backends.values.map(\.pool))
         let gathered = self.controlLoop.submit {
             supervisors.map { supervisor in
                 let pool = supervisor.shared.pool
-                let isWanted = isWhole || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
+                let isWanted =
+                    includesAllBackends || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
                 return SupervisorState(supervisor, withBackends: isWanted)
             }
         }
         // This cannot fail, because the control loop runs until the node exits.
         let supervisions = (try? await gathered.get()) ?? []
-        counts.foldRemovedBackends(except: supervisions.map(\.roster))
-        return zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }
+        counts.foldRemovedBackends(except: supervisions.map(\.backendList))
+        return zip(supervisors, supervisions).map { Self.poolReport($0.shared, counts, $1) }
     }
 
     /// Reports the backends with this name or configuration entry, or returns nil if the pool does not exist.
@@ -122,17 +125,19 @@ extension ProxyServer {
             let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor) }).get()
         else { return nil }
         func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
-        let roster = supervision.roster
-        let matching = zip(roster.configured, roster.backends).filter { matches($0.0) }.map { ObjectIdentifier($0.1) }
+        let backendList = supervision.backendList
+        let matching = zip(backendList.configured, backendList.backends).filter { matches($0.0) }.map {
+            ObjectIdentifier($0.1)
+        }
         let counts = await MergedLoopMetrics(
             of: self.workers,
             only: MetricsSelection(pools: [pool], backends: Set(matching))
         )
-        return Self.backends(counts, supervision, where: matches)
+        return Self.backendReports(counts, supervision, where: matches)
     }
 
     /// Returns the number of exchanges in flight, without building a full report.
-    package func inFlight() async -> Int {
+    package func inFlightCount() async -> Int {
         var sum = 0
         for worker in self.workers { sum += (try? await worker.eventLoop.submit { worker.exchangeCount }.get()) ?? 0 }
         return sum
@@ -140,11 +145,11 @@ extension ProxyServer {
 
     /// For each pool, whether any backend is up.
     package var arePoolsUp: [Bool] {
-        self.state.withLockedValue { $0.pools }.map { $0.states.withLockedValue { $0.contains(.up) } }
+        self.state.withLockedValue { $0.pools }.map { $0.backendStates.withLockedValue { $0.contains(.up) } }
     }
 
     /// The number of health-checked backends with no local result yet, regardless of other members' reports.
-    package var uncheckedCount: Int {
+    package var uncheckedBackendCount: Int {
         self.state.withLockedValue { $0.readinessPools() }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
     }
 
@@ -160,7 +165,7 @@ extension ProxyServer {
             .map(\.settings.name)
     }
 
-    private static func pool(_ shared: SharedPool, _ counts: MergedLoopMetrics, _ supervision: SupervisorState)
+    private static func poolReport(_ shared: SharedPool, _ counts: MergedLoopMetrics, _ supervision: SupervisorState)
         -> PoolReport
     {
         var pool = PoolReport()
@@ -168,28 +173,31 @@ extension ProxyServer {
         pool.algorithm = shared.settings.algorithm.rawValue
         pool.origin = shared.pool.origin
         pool.tls = shared.tls.map { $0.configured.verifies ? "verified" : "unverified" }
-        pool.backends = Self.backends(counts, supervision) { _ in true }
-        pool.removedCounts = .init(counts.removed[pool.name] ?? BackendCounts(), supervision.formerChecks)
-        pool.waiting = shared.waiting + shared.outage.waiting
+        pool.backends = Self.backendReports(counts, supervision) { _ in true }
+        pool.removedCounts = .init(
+            counts.removedBackendCounts[pool.name] ?? BackendCounts(),
+            supervision.removedCheckCounts
+        )
+        pool.waiting = shared.queuedRequestCount + shared.outage.waitingRequestCount
         pool.add(counts.pools[pool.name] ?? PoolMetrics())
         return pool
     }
 
     /// Reports the current backends, followed by removed ones that still have requests in flight.
-    private static func backends(
+    private static func backendReports(
         _ counts: MergedLoopMetrics,
         _ supervision: SupervisorState,
         where isWanted: (Pool.Backend) -> Bool
     ) -> [BackendReport] {
-        let (roster, now) = (supervision.roster, WallClock.milliseconds)
+        let (backendList, now) = (supervision.backendList, WallClock.milliseconds)
         // The wall-clock time at which the monotonic clock was 0.
         let origin = WallClock.nanoseconds &- NIODeadline.now().uptimeNanoseconds
-        let current = supervision.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
-            var backend = BackendReport(roster.configured[index], roster.backends[index])
-            let sum = counts.backends[ObjectIdentifier(roster.backends[index])]
+        let current = supervision.backends.indices.filter { isWanted(backendList.configured[$0]) }.map { index in
+            var backend = BackendReport(backendList.configured[index], backendList.backends[index])
+            let sum = counts.backends[ObjectIdentifier(backendList.backends[index])]
             let known = supervision.backends[index]
             backend.counts = .init(sum?.counts ?? BackendCounts(), known.checkCounts)
-            backend.idleConnections = sum?.idle ?? 0
+            backend.idleConnections = sum?.idleConnectionCount ?? 0
             let checkedAt = UInt64(clamping: known.passedCheckAt?.nanoseconds ?? 0)
             let last = max(sum?.counts.lastSuccess ?? 0, checkedAt)
             if last > 0 { backend.lastSuccess = Int((origin &+ last) / 1_000_000_000) }
@@ -209,15 +217,16 @@ extension ProxyServer {
             backend.keepsSessions = known.keepsSessions
             if known.keepsSessions { backend.sessions = sum?.sessions }
             backend.sessionsEnd = known.sessionsEnd.map { Int(clamping: $0 / 1_000) }
-            backend.down = known.causes.first.map { cause in
+            backend.down = known.downCauses.primaryCause.map { cause in
                 .init(reason: cause.message, seconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
             }
             return backend
         }
-        guard !supervision.leaving.isEmpty else { return current }
+        guard !supervision.removedBackends.isEmpty else { return current }
         let names = Set(current.map(\.name))
         return current
-            + supervision.leaving.filter { isWanted($0.configured) && !names.contains($0.shared.name) }.map { leaving in
+            + supervision.removedBackends.filter { isWanted($0.configured) && !names.contains($0.shared.name) }.map {
+                leaving in
                 var backend = BackendReport(leaving.configured, leaving.shared)
                 backend.traffic.inFlight = UInt32(clamping: backend.inFlight.local)
                 return backend
@@ -229,7 +238,7 @@ extension NodeReport {
     /// Adds locally generated responses to the total traffic.
     fileprivate mutating func addLocalTraffic() {
         let own = self.listeners.reduce(0) { sum, listener in
-            sum + listener.localResponses.values.reduce(0, +) + listener.reasons.values.reduce(0, +)
+            sum + listener.localResponses.values.reduce(0, +) + listener.errorsByReason.values.reduce(0, +)
         }
         self.traffic += TrafficStats(requests: UInt64(own), failures: 0, inFlight: 0)
         self.traffic.inFlight = UInt32(clamping: self.inFlight)

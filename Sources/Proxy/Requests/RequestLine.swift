@@ -2,29 +2,29 @@ import HTTPWire
 
 /// A request's method, host and path, stored inline without allocation and truncated if long.
 struct RequestLine {
-    private static let limits = (method: 16, host: 80, all: 256)
+    private static let maxLengths = (method: 16, host: 80, all: 256)
 
     private var bytes: (SIMD64<UInt8>, SIMD64<UInt8>, SIMD64<UInt8>, SIMD64<UInt8>) = (.zero, .zero, .zero, .zero)
     /// The offsets of the host, the path and the end.
-    private var host = 0
-    private var path = 0
-    private var end = 0
+    private var hostOffset = 0
+    private var pathOffset = 0
+    private var endOffset = 0
 
     /// Clears the line for an invalid request.
-    mutating func clear() { (self.host, self.path, self.end) = (0, 0, 0) }
+    mutating func clear() { (self.hostOffset, self.pathOffset, self.endOffset) = (0, 0, 0) }
 
     @inline(__always)
     mutating func store(_ head: RequestHead, _ raw: UnsafeRawBufferPointer) {
-        let host = min(head.methodName.count, Self.limits.method)
-        let path = host + min(head.host.count, Self.limits.host)
-        let end = min(path + head.path.count, Self.limits.all)
+        let host = min(head.methodName.count, Self.maxLengths.method)
+        let path = host + min(head.host.count, Self.maxLengths.host)
+        let end = min(path + head.path.count, Self.maxLengths.all)
         withUnsafeMutableBytes(of: &self.bytes) { own in
             guard let target = own.baseAddress, let source = raw.baseAddress else { return }
             target.copyMemory(from: source + head.methodName.offset, byteCount: host)
             (target + host).copyMemory(from: source + head.host.offset, byteCount: path - host)
             (target + path).copyMemory(from: source + head.path.offset, byteCount: end - path)
         }
-        (self.host, self.path, self.end) = (host, path, end)
+        (self.hostOffset, self.pathOffset, self.endOffset) = (host, path, end)
     }
 
     /// Calls `body` with the method, the concatenated host and path, and the host's length.
@@ -32,7 +32,7 @@ struct RequestLine {
     /// It is mutating to avoid copying the bytes.
     @inline(__always)
     mutating func withParts<Result>(_ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer, Int) -> Result) -> Result {
-        let (host, path, end) = (self.host, self.path, self.end)
+        let (host, path, end) = (self.hostOffset, self.pathOffset, self.endOffset)
         return withUnsafeBytes(of: &self.bytes) { own in
             body(
                 UnsafeRawBufferPointer(rebasing: own[..<host]),

@@ -11,31 +11,31 @@ package import Statistics
 /// Confined to its event loop.
 final class RequestRecorder {
     var watches: [RequestWatch] = []
-    private var requests = 0
-    private var clients = HeavyHitterTable()
-    private var failingClients = HeavyHitterTable()
-    private var paths = HeavyHitterTable()
-    private var failures = HeavyHitterTable()
+    private var requestCount = 0
+    private var topClients = HeavyHitterTable()
+    private var topFailingClients = HeavyHitterTable()
+    private var topPaths = HeavyHitterTable()
+    private var topFailures = HeavyHitterTable()
     private let salt = UInt64.random(in: .min ... .max)
 
     func record(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
         let status = exchange.record.status
         let hasFailed = status >= 400 || reason?.isBackendFailure == true
-        self.requests &+= 1
+        self.requestCount &+= 1
         if let client = exchange.connection.client.address?.clientNetwork {
             let hash = HashMixer.combine(client.high ^ self.salt, client.low)
             withUnsafeBytes(of: client) { text in
-                self.clients.count(hash, text: text)
-                if hasFailed { self.failingClients.count(hash, text: text) }
+                self.topClients.count(hash, text: text)
+                if hasFailed { self.topFailingClients.count(hash, text: text) }
             }
         }
         exchange.requestLine.withParts { _, hostAndPath, _ in
             let hostAndPath = UnsafeRawBufferPointer(rebasing: hostAndPath.prefix(HeavyHitterTable.maxKeyLength - 2))
             let hash = XXH64.hash(hostAndPath, seed: self.salt)
-            self.paths.count(hash, text: hostAndPath)
+            self.topPaths.count(hash, text: hostAndPath)
             if hasFailed { self.countFailure(status, hostAndPath, hash: hash) }
         }
-        if !self.watches.isEmpty { for watch in self.watches { watch.offer(exchange, reason, now: now) } }
+        if !self.watches.isEmpty { for watch in self.watches { watch.recordIfMatching(exchange, reason, now: now) } }
     }
 
     /// Counts a failure under a key made of the two-byte status, the host and the path.
@@ -43,12 +43,12 @@ final class RequestRecorder {
         withUnsafeTemporaryAllocation(byteCount: hostAndPath.count + 2, alignment: 2) { text in
             text.storeBytes(of: UInt16(clamping: status), as: UInt16.self)
             UnsafeMutableRawBufferPointer(rebasing: text[2...]).copyMemory(from: hostAndPath)
-            self.failures.count(HashMixer.combine(hash, UInt64(status)), text: UnsafeRawBufferPointer(text))
+            self.topFailures.count(HashMixer.combine(hash, UInt64(status)), text: UnsafeRawBufferPointer(text))
         }
     }
 
     /// Returns the counts since the last call.
-    fileprivate func take() -> TopTraffic {
+    fileprivate func takeTopTraffic() -> TopTraffic {
         func client(_ text: UnsafeRawBufferPointer) -> String {
             BanSubject(client: text.loadUnaligned(as: IPAddress.self)).text
         }
@@ -56,11 +56,13 @@ final class RequestRecorder {
             text.isEmpty ? "(no valid request)" : String(decoding: text, as: UTF8.self)
         }
         var top = TopTraffic()
-        (top.requests, self.requests) = (self.requests, 0)
-        top.clients = self.clients.take(name: client)
-        top.failingClients = self.failingClients.take(name: client)
-        top.paths = self.paths.take { hostAndPath($0) }
-        top.failures = self.failures.take { "\($0.loadUnaligned(as: UInt16.self)) \(hostAndPath($0.dropFirst(2)))" }
+        (top.requests, self.requestCount) = (self.requestCount, 0)
+        top.clients = self.topClients.takeCounts(name: client)
+        top.failingClients = self.topFailingClients.takeCounts(name: client)
+        top.paths = self.topPaths.takeCounts { hostAndPath($0) }
+        top.failures = self.topFailures.takeCounts {
+            "\($0.loadUnaligned(as: UInt16.self)) \(hostAndPath($0.dropFirst(2)))"
+        }
         return top
     }
 }
@@ -70,7 +72,9 @@ extension ProxyServer {
     package func takeTopTraffic() async -> TopTraffic {
         var all = TopTraffic()
         for worker in self.workers where !self.state.withLockedValue({ $0.isShutDown }) {
-            guard let top = try? await worker.eventLoop.submit({ worker.requests.take() }).get() else { continue }
+            guard let top = try? await worker.eventLoop.submit({ worker.requestRecorder.takeTopTraffic() }).get() else {
+                continue
+            }
             all.add(top)
         }
         return all
@@ -79,6 +83,6 @@ extension ProxyServer {
     /// Replaces the watches that receive finished requests.
     package func setRequestWatches(_ watches: [RequestWatch]) {
         guard !self.state.withLockedValue({ $0.isShutDown }) else { return }
-        for worker in self.workers { worker.eventLoop.execute { worker.requests.watches = watches } }
+        for worker in self.workers { worker.eventLoop.execute { worker.requestRecorder.watches = watches } }
     }
 }

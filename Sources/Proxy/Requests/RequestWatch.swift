@@ -10,7 +10,7 @@ package final class RequestWatch: Sendable {
     private let filter: RequestFilter
     private let path: [UInt8]
     private let network: IPNetwork?
-    private let matched = Atomic(0)
+    private let matchCount = Atomic(0)
     private let sample = Mutex<[RequestRecord]>([])
 
     package init(_ filter: RequestFilter) {
@@ -20,23 +20,23 @@ package final class RequestWatch: Sendable {
     }
 
     /// Returns the requests matched since the last call.
-    package func take() -> RequestSample {
+    package func takeSample() -> RequestSample {
         var taken = RequestSample()
         self.sample.withLock { swap(&taken.requests, &$0) }
-        taken.matched = max(taken.requests.count, self.matched.exchange(0, ordering: .relaxed))
+        taken.matched = max(taken.requests.count, self.matchCount.exchange(0, ordering: .relaxed))
         return taken
     }
 
-    func offer(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
-        let microseconds = (now &- exchange.record.started) / 1_000
+    func recordIfMatching(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
+        let microseconds = (now &- exchange.record.startedAt) / 1_000
         guard microseconds >= self.filter.microseconds, self.matches(exchange) else { return }
         // Reservoir sampling: every matching request is equally likely to be kept.
-        let count = self.matched.add(1, ordering: .relaxed).newValue
-        let place = count <= RequestSample.sizeMax ? 0 : Int(exchange.worker.random.next() % UInt64(count))
-        guard place < RequestSample.sizeMax else { return }
+        let count = self.matchCount.add(1, ordering: .relaxed).newValue
+        let place = count <= RequestSample.maxSize ? 0 : Int(exchange.worker.random.next() % UInt64(count))
+        guard place < RequestSample.maxSize else { return }
         let record = RequestRecord(exchange, reason, microseconds: microseconds)
         // The lock is only ever held to move a record.
-        self.sample.withLock { if $0.count < RequestSample.sizeMax { $0.append(record) } else { $0[place] = record } }
+        self.sample.withLock { if $0.count < RequestSample.maxSize { $0.append(record) } else { $0[place] = record } }
     }
 
     private func matches(_ exchange: Exchange) -> Bool {

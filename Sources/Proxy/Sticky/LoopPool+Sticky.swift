@@ -8,15 +8,15 @@ extension LoopPool {
     /// Returns `none` if it is unavailable, or `full` if the pool is at its limit.
     func acquire(session backend: LoopBackend, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard let index = backend.index else { return .none }
-        guard self.acquireSlot() else { return .full }
+        guard self.acquireConnectionSlot() else { return .full }
         let isTaken = self.currentSnapshot.table.acquire(session: index, tried: tried.indices)
         return self.lease(isTaken ? .backend(index) : .none, now: now)
     }
 
     /// Picks a substitute for an unavailable sticky backend, with the same result on every node.
     func acquire(substituteKey key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
-        guard self.acquireSlot() else { return .full }
-        let nameHashes = self.roster.sticky?.nameHashes ?? []
+        guard self.acquireConnectionSlot() else { return .full }
+        let nameHashes = self.backendList.sticky?.nameHashes ?? []
         return self.lease(
             self.currentSnapshot.table.acquire(key: key, nameHashes: nameHashes, tried: tried.indices),
             now: now

@@ -6,12 +6,12 @@ extension LoopAccessLog {
     /// Logs a finished TCP stream.
     func write(_ stream: TCPProxyStream, now: UInt64) {
         let record = stream.record
-        let isConnected = record.connected >= record.started && record.connected > 0
-        let connected = isConnected ? record.connected - record.started : nil
-        let serverName = stream.hello?.serverName
+        let isConnected = record.connectedAt >= record.startedAt && record.connectedAt > 0
+        let connected = isConnected ? record.connectedAt - record.startedAt : nil
+        let serverName = stream.clientHello?.serverName
         var line = stream.worker.buffers.take()
         defer { stream.worker.buffers.recycle(line) }
-        self.begin(&line, client: stream.source.addressString, listener: stream.listener.name)
+        self.beginLine(&line, client: stream.clientInfo.addressString, listener: stream.listener.name)
         let isWritten = self.write(
             &line,
             version: "tcp",
@@ -23,8 +23,8 @@ extension LoopAccessLog {
                 failedAttempts: record.failedAttempts,
                 retries: record.retries,
                 bytes: (record.bytesIn, record.bytesOut),
-                connected: connected,
-                total: now &- record.started
+                timeToConnect: connected,
+                totalDuration: now &- record.startedAt
             )
         )
         guard !isWritten else { return }
@@ -48,7 +48,7 @@ extension LoopAccessLog {
                 writer.write(milliseconds: connected)
             }
             writer.write(",\"total_ms\":")
-            writer.write(milliseconds: now &- record.started)
+            writer.write(milliseconds: now &- record.startedAt)
             writer.write("}\n")
         }
         self.append(line)

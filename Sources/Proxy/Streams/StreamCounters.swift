@@ -7,13 +7,13 @@ final class StreamCounter {
     /// Nil for the total of all removed backends.
     let backend: SharedBackend?
     /// The number of open connections.
-    var open = 0
+    var openConnections = 0
     /// The total number of connections.
-    var total: UInt64 = 0
+    var totalConnections: UInt64 = 0
     /// Bytes received from clients.
-    var received: UInt64 = 0
+    var bytesReceived: UInt64 = 0
     /// Bytes sent to clients.
-    var sent: UInt64 = 0
+    var bytesSent: UInt64 = 0
 
     init(pool: String, backend: SharedBackend?) {
         self.pool = pool
@@ -25,47 +25,51 @@ final class StreamCounter {
 struct StreamCounters {
     private var counters: [ObjectIdentifier: StreamCounter] = [:]
     /// The counters of removed backends that still had connections at the last check.
-    private var leaving: [StreamCounter] = []
+    private var drainingCounters: [StreamCounter] = []
     /// The accumulated counts of removed backends, by pool, so that totals never decrease.
-    private var removed: [String: StreamCounter] = [:]
+    private var removedTotalsByPool: [String: StreamCounter] = [:]
 
     /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
-    mutating func begin(at backend: SharedBackend, of pool: LoopPool) -> StreamCounter {
+    mutating func countConnection(at backend: SharedBackend, of pool: LoopPool) -> StreamCounter {
         let key = ObjectIdentifier(backend)
         let counter = self.counters[key] ?? StreamCounter(pool: pool.settings.name, backend: backend)
         self.counters[key] = counter
-        counter.open += 1
-        counter.total &+= 1
+        counter.openConnections += 1
+        counter.totalConnections &+= 1
         return counter
     }
 
     /// Retires the counter of a removed backend.
     mutating func finish(with backend: SharedBackend) {
-        if let counter = self.counters.removeValue(forKey: ObjectIdentifier(backend)) { self.leaving.append(counter) }
-        for counter in self.leaving where counter.open == 0 {
-            let removed = self.removed[counter.pool] ?? StreamCounter(pool: counter.pool, backend: nil)
-            self.removed[counter.pool] = removed
-            removed.total &+= counter.total
-            removed.received &+= counter.received
-            removed.sent &+= counter.sent
+        if let counter = self.counters.removeValue(forKey: ObjectIdentifier(backend)) {
+            self.drainingCounters.append(counter)
         }
-        self.leaving.removeAll { $0.open == 0 }
+        for counter in self.drainingCounters where counter.openConnections == 0 {
+            let removed = self.removedTotalsByPool[counter.pool] ?? StreamCounter(pool: counter.pool, backend: nil)
+            self.removedTotalsByPool[counter.pool] = removed
+            removed.totalConnections &+= counter.totalConnections
+            removed.bytesReceived &+= counter.bytesReceived
+            removed.bytesSent &+= counter.bytesSent
+        }
+        self.drainingCounters.removeAll { $0.openConnections == 0 }
     }
 
     /// Retires the counters of backends that are in none of these pools.
     mutating func prune(_ pools: [LoopPool]) {
-        guard !self.counters.isEmpty || !self.removed.isEmpty else { return }
-        let known = Set(pools.flatMap { $0.roster.backends.map { ObjectIdentifier($0) } })
+        guard !self.counters.isEmpty || !self.removedTotalsByPool.isEmpty else { return }
+        let known = Set(pools.flatMap { $0.backendList.backends.map { ObjectIdentifier($0) } })
         for (key, counter) in self.counters where !known.contains(key) {
             if let backend = counter.backend { self.finish(with: backend) }
         }
         let names = Set(pools.map(\.settings.name))
-        self.removed = self.removed.filter { names.contains($0.key) }
+        self.removedTotalsByPool = self.removedTotalsByPool.filter { names.contains($0.key) }
     }
 
     var totals: StreamTotals {
         var totals = StreamTotals()
-        for counter in Array(self.counters.values) + self.leaving + self.removed.values { totals.add(counter) }
+        for counter in Array(self.counters.values) + self.drainingCounters + self.removedTotalsByPool.values {
+            totals.add(counter)
+        }
         return totals
     }
 }
@@ -79,10 +83,10 @@ struct StreamTotals: Sendable {
 
     /// Counts of one listener at one backend.
     struct Counts: Sendable {
-        var open = 0
-        var total: UInt64 = 0
-        var received: UInt64 = 0
-        var sent: UInt64 = 0
+        var openConnections = 0
+        var totalConnections: UInt64 = 0
+        var bytesReceived: UInt64 = 0
+        var bytesSent: UInt64 = 0
     }
 
     private(set) var counts: [Key: Counts] = [:]
@@ -90,10 +94,10 @@ struct StreamTotals: Sendable {
     fileprivate mutating func add(_ counter: StreamCounter) {
         let key = Key(pool: counter.pool, backend: counter.backend?.name ?? PoolReport.removedBackendsLabel)
         let counts = Counts(
-            open: counter.open,
-            total: counter.total,
-            received: counter.received,
-            sent: counter.sent
+            openConnections: counter.openConnections,
+            totalConnections: counter.totalConnections,
+            bytesReceived: counter.bytesReceived,
+            bytesSent: counter.bytesSent
         )
         self.counts[key, default: Counts()].merge(counts)
     }
@@ -107,8 +111,8 @@ struct StreamTotals: Sendable {
         self.counts.sorted { ($0.key.pool, $0.key.backend) < ($1.key.pool, $1.key.backend) }.map { key, counts in
             var streams = ListenerReport.Streams()
             (streams.pool, streams.backend) = (key.pool, key.backend)
-            (streams.open, streams.total) = (counts.open, Int(clamping: counts.total))
-            (streams.received, streams.sent) = (Int(clamping: counts.received), Int(clamping: counts.sent))
+            (streams.open, streams.total) = (counts.openConnections, Int(clamping: counts.totalConnections))
+            (streams.received, streams.sent) = (Int(clamping: counts.bytesReceived), Int(clamping: counts.bytesSent))
             return streams
         }
     }
@@ -116,9 +120,9 @@ struct StreamTotals: Sendable {
 
 extension StreamTotals.Counts {
     fileprivate mutating func merge(_ other: Self) {
-        self.open += other.open
-        self.total &+= other.total
-        self.received &+= other.received
-        self.sent &+= other.sent
+        self.openConnections += other.openConnections
+        self.totalConnections &+= other.totalConnections
+        self.bytesReceived &+= other.bytesReceived
+        self.bytesSent &+= other.bytesSent
     }
 }

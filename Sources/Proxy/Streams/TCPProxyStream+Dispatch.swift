@@ -13,30 +13,35 @@ extension TCPProxyStream {
     func findBackend(now: UInt64) {
         self.worker.exchangeCount += 1
         self.isInFlight = true
-        guard let index = self.listener.settings.streamRouter?.pool(for: self.hello, from: self.source.address) else {
+        guard
+            let index = self.listener.settings.streamRouter?.poolIndex(
+                for: self.clientHello,
+                from: self.clientInfo.address
+            )
+        else {
             self.end(.noRoute)
             return
         }
-        self.use(self.listener.pools[index], now: now)
+        self.assignPool(self.listener.pools[index], now: now)
     }
 
     /// Looks for a backend in a pool.
-    private func use(_ pool: LoopPool, now: UInt64) {
+    private func assignPool(_ pool: LoopPool, now: UInt64) {
         self.pool = pool
         // A stream is hashed by its client's address, whatever the pool's `hash_key` is, since it has nothing else.
         let isHashed = if case .none = pool.settings.hashKey { false } else { true }
-        self.hashKey = isHashed ? HashKeySource.clientKey(self.source.address) : 0
+        self.hashKey = isHashed ? HashKeySource.clientKey(self.clientInfo.address) : 0
         self.dispatch(pool, now: now)
     }
 
     /// Connects to a backend, or queues the stream, or ends it with `reason` if no backend is left.
     private func dispatch(_ pool: LoopPool, orEnd reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New streams join the back of the queue; a retry has already waited.
-        if self.tried.isEmpty, pool.hasWaiting {
+        if self.triedBackends.isEmpty, pool.hasQueuedRequests {
             self.enterQueue(pool, now: now)
             return
         }
-        switch pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
+        switch pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now) {
         case .backend(let lease): self.connect(lease, of: pool, now: now)
         case .full: self.enterQueue(pool, now: now)
         case .none: self.end(reason)
@@ -62,7 +67,7 @@ extension TCPProxyStream {
     func retryPick() -> Bool {
         guard let pool = self.pool, self.isWaiting else { return true }
         let now = self.worker.now
-        switch pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
+        switch pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now) {
         case .backend(let lease):
             pool.dequeue(self)
             self.connect(lease, of: pool, now: now)
@@ -82,9 +87,9 @@ extension TCPProxyStream {
             self.end(.noBackend)
             return
         }
-        self.tried = TriedBackends()
+        self.triedBackends = TriedBackends()
         self.backend = nil
-        self.use(successor, now: self.worker.now)
+        self.assignPool(successor, now: self.worker.now)
     }
 
     // MARK: Connecting
@@ -94,20 +99,20 @@ extension TCPProxyStream {
         let backend = lease.backend
         self.backend = backend
         self.lease = consume lease
-        self.machine.connecting()
-        guard let round = AddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
+        self.stateMachine.connecting()
+        guard let failover = AddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
         }
         backend.counts.connects &+= 1
-        self.connect(round, of: pool, now: now)
+        self.connect(failover, of: pool, now: now)
     }
 
     /// Connects to one address of the backend.
-    private func connect(_ round: AddressFailover, of pool: LoopPool, now: UInt64) {
-        self.round = round
-        self.setDeadline(.connecting, now: now, after: round.timeout)
-        guard let upstream = self.openConnection(to: round.address, of: pool) else {
+    private func connect(_ failover: AddressFailover, of pool: LoopPool, now: UInt64) {
+        self.addressFailover = failover
+        self.setDeadline(.connecting, now: now, after: failover.timeout)
+        guard let upstream = self.openConnection(to: failover.address, of: pool) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
         }
@@ -126,7 +131,7 @@ extension TCPProxyStream {
         guard let endpoint = self.backend?.shared.endpoint,
             let handler = try? secured.handler(
                 for: endpoint,
-                host: self.hello?.serverName.flatMap { BackendSNI.ofHost($0) },
+                host: self.clientHello?.serverName.flatMap { BackendSNI.ofHost($0) },
                 isStream: true
             )
         else { return nil }
@@ -141,8 +146,8 @@ extension TCPProxyStream {
     ///
     /// - Returns: The final error, or nil if another address is being tried.
     func tryNextAddress(after error: any Error, now: UInt64) -> (any Error)? {
-        guard let round = self.round.take(), let pool = self.pool else { return error }
-        switch round.failed(error) {
+        guard let failover = self.addressFailover.take(), let pool = self.pool else { return error }
+        switch failover.failed(error) {
         case .next(let rest):
             self.connect(rest, of: pool, now: now)
             return nil
@@ -161,11 +166,11 @@ extension TCPProxyStream {
     /// The client's address and the one that it connected to; nil for a Unix socket.
     private var clientAddresses: ProxyProtocolHeader.AddressPair? {
         if let route = self.proxyHeader?.endpoints { return route }
-        guard let address = self.source.address, let destination = self.client?.connection.localEndpoint else {
+        guard let address = self.clientInfo.address, let destination = self.client?.connection.localEndpoint else {
             return nil
         }
         return ProxyProtocolHeader.AddressPair(
-            source: ProxyProtocolHeader.AddressAndPort(address, port: self.source.port),
+            source: ProxyProtocolHeader.AddressAndPort(address, port: self.clientInfo.port),
             destination: destination
         )
     }
@@ -175,25 +180,25 @@ extension TCPProxyStream {
         guard self.upstream === upstream, let client = self.client, let pool = self.pool, let backend = self.backend
         else { return }
         // The backend has left the pool, or its streams were ended, while this one was still connecting.
-        guard !pool.endsStreams(at: backend) else {
+        guard !pool.shouldCloseStreams(at: backend) else {
             self.detachUpstream()
             self.backendFailed(.backendWithdrawn, now: now)
             return
         }
         backend.counts.requests &+= 1
-        self.round = nil
-        self.record.connected = now
-        self.record.counter = self.listener.streamCounters.begin(at: backend.shared, of: pool)
+        self.addressFailover = nil
+        self.record.connectedAt = now
+        self.record.counter = self.listener.streamCounters.countConnection(at: backend.shared, of: pool)
         upstream.join(client)
         client.join(upstream)
-        let action = self.machine.connected()
+        let action = self.stateMachine.connected()
         if upstream.tls == nil, let header = self.outboundProxyHeader(for: pool) { upstream.connection.enqueue(header) }
         if let held = self.pendingInput {
             self.pendingInput = nil
             self.bytesForwarded(held.readableBytes, from: .client)
             upstream.connection.enqueue(held)
         }
-        if backend.speaksFirst == false, upstream.tls == nil, !upstream.connection.needsFlush {
+        if backend.sendsDataFirst == false, upstream.tls == nil, !upstream.connection.needsFlush {
             upstream.connection.holdHandshake(true)
             self.setDeadline(.firstBytes, now: now, after: Self.firstBytesTimeout)
         } else {
@@ -217,14 +222,14 @@ extension TCPProxyStream {
 
     /// Gives the TLS handshake the rest of the connect timeout once TCP has connected.
     func backendAccepted(now: UInt64) {
-        guard let round = self.round.take() else { return }
-        self.setDeadline(.connecting, now: now, after: round.deadline > now ? round.deadline - now : 1)
+        guard let failover = self.addressFailover.take() else { return }
+        self.setDeadline(.connecting, now: now, after: failover.deadline > now ? failover.deadline - now : 1)
     }
 
     /// Handles a timeout of the TCP connect or the TLS handshake.
     func connectTimedOut(now: UInt64) {
         self.detachUpstream()
-        let began = self.lease?.began ?? now
+        let began = self.lease?.acquiredAt ?? now
         let error = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- began)))
         guard let reason = self.tryNextAddress(after: error, now: now) else { return }
         self.backend?.counts.connectFailures &+= 1
@@ -242,9 +247,9 @@ extension TCPProxyStream {
     /// Retries on another backend after a failure that occurred before any bytes were exchanged.
     func backendFailed(_ reason: LocalResponseReason, now: UInt64) {
         guard let pool = self.pool, let failed = self.backend else { return }
-        self.endLease()
+        self.releaseLease()
         if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }
-        guard self.machine.mayTryAgain, self.tried.insert(failed) else {
+        guard self.stateMachine.mayTryAgain, self.triedBackends.insert(failed) else {
             self.end(reason)
             return
         }
@@ -257,12 +262,12 @@ extension TCPProxyStream {
     }
 
     /// Releases the backend slot.
-    func endLease() {
+    func releaseLease() {
         guard let lease = self.lease.take() else { return }
         // The backend may be closing connections on accept. Failover works only before client bytes are sent, so stop
         // delaying the ACK.
-        if self.record.bytesOut == 0, self.backend?.speaksFirst == false { self.backend?.speaksFirst = nil }
-        self.record.counter?.open -= 1
+        if self.record.bytesOut == 0, self.backend?.sendsDataFirst == false { self.backend?.sendsDataFirst = nil }
+        self.record.counter?.openConnections -= 1
         self.record.counter = nil
         _ = consume lease
     }

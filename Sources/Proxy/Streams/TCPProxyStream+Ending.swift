@@ -14,7 +14,7 @@ extension TCPProxyStream {
     // MARK: Idle timeout
 
     func startIdleTimer(now: UInt64) {
-        self.idleChecks = 0
+        self.idleCheckCount = 0
         self.setDeadline(
             .idleCheck,
             now: now,
@@ -24,9 +24,9 @@ extension TCPProxyStream {
 
     /// Checks whether any bytes were forwarded since the last check.
     func checkIdle(now: UInt64) {
-        if self.hasDrainProgress() { self.idleChecks = 0 }
-        self.idleChecks += 1
-        if self.idleChecks > Self.checksPerIdleTimeout {
+        if self.hasDrainProgress() { self.idleCheckCount = 0 }
+        self.idleCheckCount += 1
+        if self.idleCheckCount > Self.checksPerIdleTimeout {
             self.end(.idleTimeout)
         } else {
             self.setDeadline(
@@ -63,14 +63,14 @@ extension TCPProxyStream {
     /// Handles a half-close.
     func inputEnded(_ side: TCPStreamSide) {
         // The ClientHello can no longer be completed.
-        if self.machine.phase == .readingPreamble, self.pendingSteps.first == .hello { self.skipHello() }
+        if self.stateMachine.phase == .readingPreamble, self.pendingSteps.first == .hello { self.skipHello() }
         // Input that ends during the PROXY header or the TLS handshake leaves that step incomplete, so end the stream.
-        guard self.machine.phase != .readingPreamble else {
+        guard self.stateMachine.phase != .readingPreamble else {
             self.end(.clientGone)
             return
         }
         let now = self.worker.now
-        let action = self.machine.halfClosed(side.side, isEarly: self.isEarly(now: now))
+        let action = self.stateMachine.halfClosed(side.side, isEarly: self.isWithinConnectTimeout(now: now))
         if action == .retry {
             self.detachUpstream()
             self.backendFailed(.connectionTerminated, now: now)
@@ -79,15 +79,15 @@ extension TCPProxyStream {
         }
     }
 
-    func closed(_ side: TCPStreamSide) {
+    func sideClosed(_ side: TCPStreamSide) {
         let now = self.worker.now
-        let wasConnecting = self.machine.phase == .connecting
+        let wasConnecting = self.stateMachine.phase == .connecting
         var failure = side.failure
         if side.side == .client {
             self.clientClosedDuringHandshake(failure)
             self.client = nil
             self.upstream?.detach()
-            self.listener.metrics.connections -= 1
+            self.listener.metrics.openConnections -= 1
         } else {
             guard self.upstream === side else { return }
             self.upstream = nil
@@ -103,12 +103,16 @@ extension TCPProxyStream {
                 self.backend?.counts.connectFailures &+= 1
             }
         }
-        let action = self.machine.closed(side.side, isBroken: side.failure != nil, isEarly: self.isEarly(now: now))
-        let reason = self.reason(of: side, failure: failure, wasConnecting: wasConnecting)
+        let action = self.stateMachine.closed(
+            side.side,
+            isBroken: side.failure != nil,
+            isEarly: self.isWithinConnectTimeout(now: now)
+        )
+        let reason = self.closeReason(of: side, failure: failure, wasConnecting: wasConnecting)
         if action == .retry {
             self.backendFailed(reason, now: now)
         } else {
-            if side.side == .backend { self.endLease() }
+            if side.side == .backend { self.releaseLease() }
             if case .reset = action { self.record.reason = self.record.reason ?? reason }
             self.perform(action, now: now)
         }
@@ -117,13 +121,14 @@ extension TCPProxyStream {
 
     /// Whether the backend connection is younger than the connect timeout, so that its close counts as a connect
     /// failure.
-    private func isEarly(now: UInt64) -> Bool {
+    private func isWithinConnectTimeout(now: UInt64) -> Bool {
         guard let pool = self.pool else { return false }
-        return now &- self.record.connected < pool.settings.connectTimeout
+        return now &- self.record.connectedAt < pool.settings.connectTimeout
     }
 
     /// Returns the reason for a premature close.
-    private func reason(of side: TCPStreamSide, failure: (any Error)?, wasConnecting: Bool) -> LocalResponseReason {
+    private func closeReason(of side: TCPStreamSide, failure: (any Error)?, wasConnecting: Bool) -> LocalResponseReason
+    {
         guard side.side == .backend else { return .clientGone }
         if wasConnecting { return failure.map { LocalResponseReason(connectError: $0) } ?? .backendUnreachable }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
@@ -152,8 +157,8 @@ extension TCPProxyStream {
     ///   - reason: The reason to record, or nil if it is counted elsewhere.
     ///   - abruptly: Whether to reset them, so that truncated data is not mistaken for complete.
     func end(_ reason: LocalResponseReason?, abruptly: Bool = true) {
-        guard self.machine.phase != .finished else { return }
-        self.machine.abandoned()
+        guard self.stateMachine.phase != .finished else { return }
+        self.stateMachine.abandoned()
         self.record.reason = self.record.reason ?? reason
         if self.isWaiting { self.pool?.dequeue(self) }
         if abruptly { self.client?.connection.reset() } else { self.client?.connection.close() }
@@ -166,18 +171,18 @@ extension TCPProxyStream {
         self.record.isRecorded = true
         self.worker.timers.remove(self)
         if self.isWaiting { self.pool?.dequeue(self) }
-        self.endLease()
-        if let tls = self.clientTLS { self.listener.handshakes.remove(tls) }
+        self.releaseLease()
+        if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
         self.helloHandler = nil
-        self.worker.streams.remove(self)
-        self.worker.clients.slots.release()
+        self.worker.tcpStreams.remove(self)
+        self.worker.clientCapacity.connectionCounter.release()
         self.clientSlot?.release()
         if self.isInFlight { self.worker.exchangeCount -= 1 }
         if let reason = self.record.reason {
             if let pool = self.pool {
-                pool.metrics.reasons.add(Int(reason.rawValue))
+                pool.metrics.errorsByReason.add(Int(reason.rawValue))
             } else {
-                self.listener.metrics.reasons[Int(reason.rawValue)] &+= 1
+                self.listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1
             }
         }
         // A failed handshake is not logged as a connection.

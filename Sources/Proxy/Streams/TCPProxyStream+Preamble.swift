@@ -16,7 +16,7 @@ extension TCPProxyStream {
         let stream = TCPProxyStream(worker: dispatcher.worker, listener: dispatcher.listener)
         let proxySources = dispatcher.listener.settings.acceptProxy
         stream.attachClient(connection, tls: nil)
-        if !proxySources.isEmpty, proxySources.contains(stream.source.address) {
+        if !proxySources.isEmpty, proxySources.contains(stream.clientInfo.address) {
             stream.pendingSteps.append(.proxyHeader)
         }
         if router.inspectsClientHello { stream.pendingSteps.append(.hello) }
@@ -44,26 +44,28 @@ extension TCPProxyStream {
         stream.pendingSteps.append(.handshake)
         let secured = try tls.begin(in: pipeline)
         stream.clientTLS = secured
-        let connection = try Connection.attach(pipeline, tls: secured, on: dispatcher.worker.sockets)
+        let connection = try Connection.attach(pipeline, tls: secured, on: dispatcher.worker.socketLoop)
         stream.attachClient(connection, tls: secured)
     }
 
     private func attachClient(_ connection: Connection, tls: ClientTLS?) {
         self.client = TCPStreamSide(.client, of: self, on: connection, tls: tls)
-        self.worker.streams.append(self)
-        self.worker.clients.slots.forceAcquire()
-        self.listener.metrics.connections += 1
-        self.listener.metrics.accepted &+= 1
-        self.record.started = self.worker.now
+        self.worker.tcpStreams.append(self)
+        self.worker.clientCapacity.connectionCounter.forceAcquire()
+        self.listener.metrics.openConnections += 1
+        self.listener.metrics.acceptedConnections &+= 1
+        self.record.startedAt = self.worker.now
         let remote = connection.remoteEndpoint
-        self.source = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)
+        self.clientInfo = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)
     }
 
-    func opened(_ side: TCPStreamSide) {
+    func sideOpened(_ side: TCPStreamSide) {
         let now = self.worker.now
         switch side.side {
         case .client:
-            if self.pendingSteps.first == .proxyHeader || self.admitClient(now: now) { self.awaitNext(now: now) }
+            if self.pendingSteps.first == .proxyHeader || self.admitClient(now: now) {
+                self.awaitNextPreambleStep(now: now)
+            }
         case .backend: if side.tls == nil { self.connected(side, now: now) } else { self.backendAccepted(now: now) }
         }
     }
@@ -73,13 +75,13 @@ extension TCPProxyStream {
     /// Handles bytes while the sides are not joined: the client's are parsed or buffered, and the backend's are
     /// dropped.
     func received(_ bytes: ByteBuffer, from side: TCPStreamStateMachine.Side) {
-        guard side == .client, self.machine.phase != .open, self.machine.phase != .finished else { return }
+        guard side == .client, self.stateMachine.phase != .open, self.stateMachine.phase != .finished else { return }
         if self.pendingInput == nil {
             self.pendingInput = bytes
         } else {
             self.pendingInput?.writeImmutableBuffer(bytes)
         }
-        while self.machine.phase == .readingPreamble, let step = self.pendingSteps.first, self.parse(step) {}
+        while self.stateMachine.phase == .readingPreamble, let step = self.pendingSteps.first, self.parse(step) {}
         if self.pendingInput?.readableBytes == 0 { self.pendingInput = nil }
     }
 
@@ -94,7 +96,7 @@ extension TCPProxyStream {
             case .incomplete:
                 return false
             case .failed:
-                self.listener.metrics.reasons[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
+                self.listener.metrics.errorsByReason[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
                 self.client?.connection.close()
                 return false
             case .complete(let header, let length):
@@ -121,7 +123,7 @@ extension TCPProxyStream {
     }
 
     /// Waits for the next preamble step, or connects right away if none is left, since the backend may speak first.
-    private func awaitNext(now: UInt64) {
+    private func awaitNextPreambleStep(now: UInt64) {
         switch self.pendingSteps.first {
         case .hello where !self.needsHello:
             self.skipHello()
@@ -130,46 +132,46 @@ extension TCPProxyStream {
         case .handshake:
             guard let tls = self.clientTLS else { break }
             self.listener.beginHandshake(tls, of: self, loops: self.worker.loopCount)
-            self.setDeadline(.preamble, now: now, after: self.listener.settings.handshakes.timeout)
+            self.setDeadline(.preamble, now: now, after: self.listener.settings.handshakeLimits.timeout)
         case nil:
-            self.machine.preambleCompleted()
+            self.stateMachine.preambleCompleted()
             self.findBackend(now: now)
         }
     }
 
     /// Whether routing needs a ClientHello because no PROXY header has supplied both SNI and ALPN.
     private var needsHello: Bool {
-        self.listener.settings.streamRouter?.needsHello(of: self.source.address) == true
+        self.listener.settings.streamRouter?.needsHello(of: self.clientInfo.address) == true
             && (self.proxyHeader?.authority == nil || self.proxyHeader?.applicationProtocol == nil)
     }
 
     /// Advances past a preamble step, ignoring duplicate or late ones.
-    private func completed(_ step: PreambleStep) {
-        guard self.machine.phase == .readingPreamble, self.pendingSteps.first == step else { return }
+    private func completePreambleStep(_ step: PreambleStep) {
+        guard self.stateMachine.phase == .readingPreamble, self.pendingSteps.first == step else { return }
         self.pendingSteps.removeFirst()
         let now = self.worker.now
-        if step != .proxyHeader || self.admitClient(now: now) { self.awaitNext(now: now) }
+        if step != .proxyHeader || self.admitClient(now: now) { self.awaitNextPreambleStep(now: now) }
     }
 
     func proxyHeaderReceived(_ header: ProxyProtocolHeader) {
         self.proxyHeader = header
         if let source = header.endpoints?.source {
-            self.source.address = source.address
-            self.source.port = source.port
+            self.clientInfo.address = source.address
+            self.clientInfo.port = source.port
         }
-        if header.isSecure == true { self.source.isSecure = true }
-        self.completed(.proxyHeader)
+        if header.isSecure == true { self.clientInfo.isSecure = true }
+        self.completePreambleStep(.proxyHeader)
     }
 
     /// Handles the result of looking for a ClientHello.
     func received(_ outcome: ClientHelloReader.Outcome) {
         self.helloHandler = nil
-        if case .complete(let hello) = outcome { self.hello = hello }
+        if case .complete(let hello) = outcome { self.clientHello = hello }
         // A load balancer that terminates TLS forwards no ClientHello, but its PROXY header may carry SNI and ALPN.
-        if self.hello == nil, let header = self.proxyHeader, let name = header.authority {
-            self.hello = ClientHello(serverName: name, protocols: [header.applicationProtocol].compactMap(\.self))
+        if self.clientHello == nil, let header = self.proxyHeader, let name = header.authority {
+            self.clientHello = ClientHello(serverName: name, protocols: [header.applicationProtocol].compactMap(\.self))
         }
-        self.completed(.hello)
+        self.completePreambleStep(.hello)
     }
 
     func handshakeCompleted(_ side: TCPStreamSide) {
@@ -183,9 +185,9 @@ extension TCPProxyStream {
             self.connected(side, now: self.worker.now)
             return
         }
-        if let tls = self.clientTLS { self.listener.handshakes.remove(tls) }
-        self.listener.metrics.handshakes &+= 1
-        self.completed(.handshake)
+        if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
+        self.listener.metrics.completedHandshakes &+= 1
+        self.completePreambleStep(.handshake)
     }
 
     /// Whether the client's certificate, if it was asked for one, is neither expired nor revoked.
@@ -216,16 +218,17 @@ extension TCPProxyStream {
 
 extension TCPProxyStream: HandshakeOwner {
     func failHandshake(_ failure: HandshakeFailure) {
-        guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .readingPreamble else { return }
-        if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
-        self.listener.handshakes.remove(tls)
+        guard let tls = self.clientTLS, !tls.isEstablished, self.stateMachine.phase == .readingPreamble else { return }
+        if tls.isHandshaking { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
+        self.listener.handshakeQueue.remove(tls)
         // Close gracefully, since a reset could overtake the TLS alert.
         self.end(nil, abruptly: false)
     }
 
     /// Fails a handshake in progress when the client disconnects.
     func clientClosedDuringHandshake(_ error: (any Error)?) {
-        guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .readingPreamble, let error else {
+        guard let tls = self.clientTLS, !tls.isEstablished, self.stateMachine.phase == .readingPreamble, let error
+        else {
             return
         }
         self.failHandshake(HandshakeFailure(error))
@@ -236,23 +239,23 @@ extension TCPProxyStream: HandshakeOwner {
 extension TCPProxyStream {
     /// Checks bans and limits against the real client address, and resets the connection if they reject it.
     private func admitClient(now: UInt64) -> Bool {
-        if self.proxyHeader != nil, self.listener.settings.bans?.rejectsConnection(self.source.address) == true {
-            self.listener.metrics.reasons[Int(LocalResponseReason.banned.rawValue)] &+= 1
+        if self.proxyHeader != nil, self.listener.settings.bans?.rejectsConnection(self.clientInfo.address) == true {
+            self.listener.metrics.errorsByReason[Int(LocalResponseReason.banned.rawValue)] &+= 1
             self.end(nil)
             return false
         }
-        guard let limits = self.listener.settings.arrivalLimits else { return true }
+        guard let limits = self.listener.settings.l4ClientLimits else { return true }
         // A load balancer's own connection, such as a health check, is exempt.
         if let proxyHeader = self.proxyHeader, proxyHeader.endpoints == nil { return true }
-        switch limits.admit(self.source.address, now: now) {
+        switch limits.admit(self.clientInfo.address, now: now) {
         case .unlimited:
             return true
         case .counted(let connection):
             self.clientSlot = connection
             return true
         case .rejected(let reason):
-            self.listener.metrics.reasons[Int(reason.rawValue)] &+= 1
-            self.worker.rejectedClients.add(reason, by: self.source.address, at: self.listener.name)
+            self.listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1
+            self.worker.rejectedClients.add(reason, by: self.clientInfo.address, at: self.listener.name)
             self.end(nil)
             return false
         }

@@ -53,10 +53,10 @@ struct TCPStreamStateMachine {
     private(set) var hasForwarded = false
     private var hasClientEnded = false
     private var hasBackendEnded = false
-    private var attempts = 0
+    private var attemptCount = 0
 
     /// Whether another backend may be tried.
-    var mayTryAgain: Bool { self.attempts < Self.maxAttempts }
+    var mayTryAgain: Bool { self.attemptCount < Self.maxAttempts }
 
     mutating func preambleCompleted() {
         self.phase = .pickingBackend
@@ -66,7 +66,7 @@ struct TCPStreamStateMachine {
     mutating func connecting() {
         self.phase = .connecting
         self.hasBackendEnded = false
-        self.attempts += 1
+        self.attemptCount += 1
     }
 
     /// Opens the stream, propagating an earlier half-close by the client.
@@ -90,7 +90,7 @@ struct TCPStreamStateMachine {
             self.phase = .pickingBackend
             return .retry
         }
-        self.noteEnd(of: side)
+        self.markInputEnded(of: side)
         // If the backend is not connected yet, the half-close is propagated later.
         guard self.phase == .open else { return .none }
         self.hasForwarded = true
@@ -124,7 +124,7 @@ struct TCPStreamStateMachine {
             return .linger(side.other)
         case (false, true) where !isBroken:
             // The close doubles as this side's end of input.
-            self.noteEnd(of: side)
+            self.markInputEnded(of: side)
             return .finish(side.other)
         case (false, _):
             if side == .backend, self.canReplaceBackend(isEarly) {
@@ -144,7 +144,7 @@ struct TCPStreamStateMachine {
 
     private func hasEnded(_ side: Side) -> Bool { side == .client ? self.hasClientEnded : self.hasBackendEnded }
 
-    private mutating func noteEnd(of side: Side) {
+    private mutating func markInputEnded(of side: Side) {
         if side == .client { self.hasClientEnded = true } else { self.hasBackendEnded = true }
     }
 }

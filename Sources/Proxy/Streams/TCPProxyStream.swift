@@ -33,8 +33,8 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
 
     let worker: Worker
     let listener: LoopListener
-    var machine = TCPStreamStateMachine()
-    var purpose = DeadlinePurpose.preamble
+    var stateMachine = TCPStreamStateMachine()
+    var deadlinePurpose = DeadlinePurpose.preamble
 
     // The client.
     /// Nil before the connection is made and once it is gone.
@@ -45,8 +45,8 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// Reads the ClientHello where TLS is passed through.
     var helloReader = ClientHelloReader()
     var clientTLS: ClientTLS?
-    var hello: ClientHello?
-    var source = RequestClient()
+    var clientHello: ClientHello?
+    var clientInfo = RequestClient()
     /// The stream's slot in `client_limit`, if one is set.
     var clientSlot: ClientConnectionSlot?
     /// The client's PROXY header; nil without one.
@@ -62,15 +62,15 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     var lease: Lease?
     var upstream: TCPStreamSide?
     /// The backend addresses being tried; nil once connecting has succeeded or failed.
-    var round: AddressFailover?
-    var tried = TriedBackends()
+    var addressFailover: AddressFailover?
+    var triedBackends = TriedBackends()
     var hashKey: UInt64 = 0
 
     var record = TCPStreamRecord()
     /// Whether the stream counts as in flight, which starts with backend selection.
     var isInFlight = false
     /// The number of consecutive idle checks without traffic.
-    var idleChecks = 0
+    var idleCheckCount = 0
     /// The bytes still queued for both sides at the last check.
     var unsentBytes = 0
 
@@ -80,7 +80,7 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     var isWaiting = false
     var nextWaiter: (any PoolWaiter)?
     unowned(unsafe) var previousWaiter: (any PoolWaiter)?
-    var arrivalTime: UInt64 { self.record.started }
+    var arrivalTime: UInt64 { self.record.startedAt }
 
     init(worker: Worker, listener: LoopListener) {
         self.worker = worker
@@ -91,30 +91,30 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
 
     /// Counts forwarded bytes and resets the idle timeout.
     func bytesForwarded(_ count: Int, from side: TCPStreamStateMachine.Side) {
-        self.idleChecks = 0
-        self.machine.bytesForwarded()
+        self.idleCheckCount = 0
+        self.stateMachine.bytesForwarded()
         switch side {
         case .client:
-            self.record.received(count)
+            self.record.countBytesIn(count)
         case .backend:
             if self.record.bytesOut == 0, let backend = self.backend {
                 self.pool?.recordSuccess(backend: backend)
-                if backend.speaksFirst != true { backend.speaksFirst = self.record.bytesIn == 0 }
+                if backend.sendsDataFirst != true { backend.sendsDataFirst = self.record.bytesIn == 0 }
             }
-            self.record.sent(count)
+            self.record.countBytesOut(count)
         }
     }
 
     /// Records bytes that were dropped because the other side can no longer receive.
     ///
     /// This does not reset the idle timeout, but it rules out failover, since another backend would miss them.
-    func bytesDiscarded() { self.machine.bytesForwarded() }
+    func bytesDiscarded() { self.stateMachine.bytesForwarded() }
 
     /// Whether to read from a side that has no peer, either for the preamble or to let it finish.
     ///
     /// The client's payload stays in the kernel until a backend is connected.
     func shouldRead(from side: TCPStreamStateMachine.Side) -> Bool {
-        switch self.machine.phase {
+        switch self.stateMachine.phase {
         case .readingPreamble, .open, .finished: true
         case .pickingBackend, .connecting: side == .backend
         }
@@ -123,13 +123,13 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     // MARK: Time
 
     /// Sets the only deadline.
-    func setDeadline(_ purpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
-        self.purpose = purpose
+    func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
+        self.deadlinePurpose = deadlinePurpose
         self.worker.timers.set(self, now: now, after: nanoseconds)
     }
 
     override func deadlineReached(now: UInt64) {
-        switch self.purpose {
+        switch self.deadlinePurpose {
         case .preamble: self.preambleTimedOut(now: now)
         case .queue: self.end(.queueTimeout)
         case .connecting: self.connectTimedOut(now: now)

@@ -54,7 +54,7 @@ final class TCPStreamList {
 extension TCPProxyStream {
     /// Whether bytes pass between the client and this backend.
     fileprivate func isServed(by backend: SharedBackend) -> Bool {
-        self.lease != nil && self.machine.phase == .open && self.backend?.shared === backend
+        self.lease != nil && self.stateMachine.phase == .open && self.backend?.shared === backend
     }
 
     /// Moves the stream to its pool's replacement after a reload.
@@ -68,7 +68,7 @@ extension TCPProxyStream {
         self.lease?.move(to: successor, backend)
         self.pool = successor
         self.backend = backend
-        self.tried = TriedBackends()
-        if successor.endsStreams(at: backend), self.machine.phase == .open { self.end(.backendWithdrawn) }
+        self.triedBackends = TriedBackends()
+        if successor.shouldCloseStreams(at: backend), self.stateMachine.phase == .open { self.end(.backendWithdrawn) }
     }
 }

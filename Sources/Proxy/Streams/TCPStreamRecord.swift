@@ -5,9 +5,9 @@ import Routing
 /// Times are monotonic nanoseconds.
 struct TCPStreamRecord {
     /// When the client connected.
-    var started: UInt64 = 0
+    var startedAt: UInt64 = 0
     /// When the connection to the backend was established; 0 when none was.
-    var connected: UInt64 = 0
+    var connectedAt: UInt64 = 0
     /// Bytes forwarded from the client to the backend.
     private(set) var bytesIn: UInt64 = 0
     /// Bytes forwarded from the backend to the client.
@@ -24,14 +24,14 @@ struct TCPStreamRecord {
     var isRecorded = false
 
     /// Counts bytes forwarded to the backend.
-    mutating func received(_ count: Int) {
+    mutating func countBytesIn(_ count: Int) {
         self.bytesIn &+= UInt64(count)
-        self.counter?.received &+= UInt64(count)
+        self.counter?.bytesReceived &+= UInt64(count)
     }
 
     /// Counts bytes forwarded to the client.
-    mutating func sent(_ count: Int) {
+    mutating func countBytesOut(_ count: Int) {
         self.bytesOut &+= UInt64(count)
-        self.counter?.sent &+= UInt64(count)
+        self.counter?.bytesSent &+= UInt64(count)
     }
 }

@@ -19,7 +19,7 @@ final class TCPStreamSide: ConnectionDelegate {
     /// The owning stream; nil once this side is abandoned or closed.
     private var stream: TCPProxyStream?
     /// The side that bytes are forwarded to, if any.
-    private var other: TCPStreamSide?
+    private var otherSide: TCPStreamSide?
 
     /// Wraps a connection and becomes its delegate.
     init(
@@ -37,22 +37,22 @@ final class TCPStreamSide: ConnectionDelegate {
     }
 
     /// Starts forwarding to the other side.
-    func join(_ other: TCPStreamSide) { self.other = other }
+    func join(_ otherSide: TCPStreamSide) { self.otherSide = otherSide }
 
     /// Stops forwarding because the other side has closed.
-    func detach() { self.other = nil }
+    func detach() { self.otherSide = nil }
 
     /// Resets this connection without notifying the stream.
     func abandon() {
         self.stream = nil
-        self.other = nil
+        self.otherSide = nil
         self.connection.reset()
     }
 
     // MARK: Events of the connection
 
     func connected() {
-        self.stream?.opened(self)
+        self.stream?.sideOpened(self)
         self.readMore()
     }
 
@@ -61,37 +61,37 @@ final class TCPStreamSide: ConnectionDelegate {
     func userEventTriggered(_ event: Any) { self.stream?.handleEvent(event) }
 
     func received(_ bytes: ByteBuffer) {
-        guard let other = self.other else {
+        guard let otherSide = self.otherSide else {
             self.stream?.received(bytes, from: self.side)
             return
         }
-        if other.connection.isOutputBroken {
+        if otherSide.connection.isOutputBroken {
             self.stream?.bytesDiscarded()
         } else {
             self.stream?.bytesForwarded(bytes.readableBytes, from: self.side)
             // The bytes are flushed at the end of the read, in one packet with the FIN if that follows.
-            other.connection.enqueue(bytes)
+            otherSide.connection.enqueue(bytes)
         }
     }
 
     func readEnded() {
-        self.other?.connection.flush()
+        self.otherSide?.connection.flush()
         self.readMore()
     }
 
     /// Reads as long as the bytes can be passed on.
     func readMore() {
-        let isWanted = self.other.map(\.connection.isWritable) ?? self.stream?.shouldRead(from: self.side) ?? false
+        let isWanted = self.otherSide.map(\.connection.isWritable) ?? self.stream?.shouldRead(from: self.side) ?? false
         if isWanted { self.connection.read() }
     }
 
     func inputEnded() { self.stream?.inputEnded(self) }
 
-    func becameWritable() { self.other?.readMore() }
+    func becameWritable() { self.otherSide?.readMore() }
 
     func outputBroke() {
         // If there is another side, it still gets what this one has sent.
-        if self.other == nil { self.connection.close() }
+        if self.otherSide == nil { self.connection.close() }
     }
 
     func connectionEnded(_ error: (any Error)?) {
@@ -103,7 +103,7 @@ final class TCPStreamSide: ConnectionDelegate {
         }
         guard let stream = self.stream else { return }
         self.stream = nil
-        self.other = nil
-        stream.closed(self)
+        self.otherSide = nil
+        stream.sideClosed(self)
     }
 }

@@ -27,7 +27,7 @@ final class ClientTLS: TLSConnectionState, ClientTLSInfo {
     /// The owning connection, set only during the handshake.
     fileprivate(set) var owner: (any HandshakeOwner)?
     /// Whether the handshake is in progress.
-    var isQueued: Bool { self.owner != nil }
+    var isHandshaking: Bool { self.owner != nil }
     fileprivate var next: ClientTLS?
     fileprivate unowned(unsafe) var previous: ClientTLS?
 }
@@ -69,9 +69,9 @@ extension LoopListener {
     /// Otherwise silent clients could hold every slot until they time out. The limit is split equally between `loops`
     /// event loops.
     func beginHandshake(_ tls: ClientTLS, of owner: any HandshakeOwner, loops: Int) {
-        if self.handshakes.count >= max(1, self.settings.handshakes.limit / loops) {
-            self.handshakes.oldest?.failHandshake(.limit)
+        if self.handshakeQueue.count >= max(1, self.settings.handshakeLimits.limit / loops) {
+            self.handshakeQueue.oldest?.failHandshake(.limit)
         }
-        self.handshakes.append(tls, of: owner)
+        self.handshakeQueue.append(tls, of: owner)
     }
 }

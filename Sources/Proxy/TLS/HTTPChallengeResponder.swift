@@ -8,20 +8,20 @@ import Routing
 /// Any node can respond, since the response depends only on the token and the shared ACME account.
 struct HTTPChallengeResponder: Sendable {
     private static let path = Array("/.well-known/acme-challenge/".utf8)
-    private static let tokenSize = 16...256
+    private static let tokenLengthRange = 16...256
 
-    private let issued: IssuedCertificates
+    private let issuedCertificates: IssuedCertificates
     /// Whether a route names the challenge path, and so receives the challenges that are not for Apus's orders.
-    private let isRouted: Bool
+    private let hasChallengeRoute: Bool
 
     /// Returns nil for a listener that does not receive ACME challenges.
-    init?(_ issued: IssuedCertificates?, listener: Listener, isRouted: Bool) {
-        guard let issued, listener.servesACMEChallenges else { return nil }
-        (self.issued, self.isRouted) = (issued, isRouted)
+    init?(_ issuedCertificates: IssuedCertificates?, listener: Listener, hasChallengeRoute: Bool) {
+        guard let issuedCertificates, listener.servesACMEChallenges else { return nil }
+        (self.issuedCertificates, self.hasChallengeRoute) = (issuedCertificates, hasChallengeRoute)
     }
 
     /// Whether a route names the challenge path.
-    static func isNamed(by route: Route) -> Bool {
+    static func isChallengePathMatched(by route: Route) -> Bool {
         switch route.match.path {
         case .exact(let path), .prefix(let path): path.hasPrefix("/.well-known/acme-challenge")
         case .regex(let pattern): pattern.contains("acme-challenge")
@@ -31,11 +31,13 @@ struct HTTPChallengeResponder: Sendable {
 
     /// Returns the challenge response for a path, or nil if the request is routed normally.
     func response(to path: UnsafeRawBufferPointer) -> RouteResponse? {
-        guard Self.tokenSize.contains(path.count - Self.path.count), path.starts(with: Self.path) else { return nil }
+        guard Self.tokenLengthRange.contains(path.count - Self.path.count), path.starts(with: Self.path) else {
+            return nil
+        }
         let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.path.count))
         guard HeaderSyntax.isToken(token) else { return nil }
         let text = String(decoding: token, as: UTF8.self)
-        return self.issued.keyAuthorization(to: text, isExpected: self.isRouted).map { response in
+        return self.issuedCertificates.keyAuthorization(to: text, isExpected: self.hasChallengeRoute).map { response in
             let headers = "Content-Type: text/plain\r\nContent-Length: \(response.utf8.count)\r\n"
             return RouteResponse(
                 status: 200,

@@ -53,7 +53,7 @@ extension ListenerTLS {
             do {
                 let pipeline = context.pipeline.syncOperations
                 try pipeline.addHandler(TLSALPNChallengeHandler(), position: .after(tls.handler))
-                try tls.change(to: NIOSSLServerHandler(context: challengeContext), in: context.channel)
+                try tls.replaceHandler(to: NIOSSLServerHandler(context: challengeContext), in: context.channel)
                 return true
             } catch { return false }
         }
@@ -73,7 +73,7 @@ extension ListenerTLS {
         // Without SNI, the client could not have selected another certificate.
         if hello.serverName != nil { tls.serverCertificate = PresentedCertificate(choice, index: index) }
         if let other = snapshot.alternateContexts[index], index != choice.certificateIndex(forName: hello.serverName) {
-            do { try tls.change(to: snapshot.handler(other), in: context.channel) } catch { return false }
+            do { try tls.replaceHandler(to: snapshot.handler(other), in: context.channel) } catch { return false }
         }
         return true
     }

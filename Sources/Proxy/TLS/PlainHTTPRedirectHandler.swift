@@ -71,7 +71,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
             client.failHandshake(.plainHTTP)
             return
         }
-        client.notePlainRequest()
+        client.recordPlainHTTPRequest()
         SubrequestConnection.send(head, for: client, by: listener) { response in
             guard let response, let context = self.context else { return client.closeNow() }
             let written = context.eventLoop.makePromise(of: Void.self)
@@ -86,9 +86,9 @@ extension LoopListener {
     ///
     /// Returns nil if that route cannot be compiled.
     fileprivate func httpsRedirectListener(_ head: ByteBuffer) -> LoopListener? {
-        let host = head.withUnsafeReadableBytes { HeaderLines.list(of: "host", in: $0) } ?? []
+        let host = head.withUnsafeReadableBytes { HeaderLines.joinedValues(of: "host", in: $0) } ?? []
         guard let router = try? Router([host.isEmpty ? Route.tlsRequired : .httpsRedirect]) else { return nil }
-        let own = self.copy(with: router)
+        let own = self.subrequestCopy(with: router)
         // Close the connection after the response.
         own.isRemoved = true
         return own
@@ -99,9 +99,9 @@ extension ClientConnection {
     /// Counts the plain request as a failed handshake.
     ///
     /// The handshake timeout still applies to the response.
-    fileprivate func notePlainRequest() {
-        guard let tls = self.tls, tls.isQueued else { return }
+    fileprivate func recordPlainHTTPRequest() {
+        guard let tls = self.tls, tls.isHandshaking else { return }
         self.listener.metrics.handshakeFailures[Int(HandshakeFailure.plainHTTP.rawValue)] &+= 1
-        self.listener.handshakes.remove(tls)
+        self.listener.handshakeQueue.remove(tls)
     }
 }

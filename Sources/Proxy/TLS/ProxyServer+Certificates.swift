@@ -12,7 +12,7 @@ extension ProxyServer {
     /// The listeners with TLS, including those about to open.
     package var tlsListeners: [(name: String, tls: ListenerTLS)] {
         self.state.withLockedValue { state in
-            let coming = [state.opening].compactMap(\.self) + state.bound
+            let coming = [state.openingListener].compactMap(\.self) + state.boundListeners
             let all = state.listeners.map { ($0.name, $0.tls) } + coming.map { ($0.listener.name, $0.settings.tls) }
             return all.compactMap { name, tls in tls.map { (name, $0) } }
         }
@@ -34,7 +34,7 @@ extension ProxyServer {
         for pool in pools { if let tls = pool.tls { watched.append(("pool", pool.settings.name, tls)) } }
         guard !watched.isEmpty else { return }
         let looked = watched
-        let (logger, expiries) = (self.logger, self.expiryWarnings)
+        let (logger, expiries) = (self.logger, self.expiryWarningThrottle)
         // File I/O blocks, so use the thread pool.
         let taken = try? await NIOThreadPool.singleton.runIfActive {
             defer { Self.logExpiries(of: looked.map(\.files), expiries, logger) }
@@ -71,7 +71,7 @@ extension ProxyServer {
         let now = Int(time(nil))
         // Listeners and pools may have files in common.
         let notices = Set(files.flatMap { $0.expiryNotices(at: now) }).sorted()
-        for notice in logged.withLockedValue({ $0.due(notices, at: now) }) {
+        for notice in logged.withLockedValue({ $0.reasonsToLog(notices, at: now) }) {
             logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])
         }
     }

@@ -17,22 +17,24 @@ enum ExchangeTracing {
         _ raw: UnsafeRawBufferPointer,
         by settings: TraceSettings
     ) -> SpanRecord {
-        let (request, worker) = (exchange.view(raw), exchange.worker)
-        let parent = settings.followsParents ? self.parent(of: request) : nil
-        let context = settings.sampler.begin(
+        let (request, worker) = (exchange.requestView(raw), exchange.worker)
+        let parent = settings.followsParents ? self.parentContext(of: request) : nil
+        let context = settings.sampler.makeContext(
             parent: parent,
             forced: settings.samplingPreference(of: request),
             random: (worker.random.next(), worker.random.next(), worker.random.next())
         )
-        var span = SpanRecord(context, parent: parent, state: parent == nil ? nil : self.state(of: request))
+        var span = SpanRecord(context, parent: parent, state: parent == nil ? nil : self.traceState(of: request))
         if span.isRecorded {
-            exchange.withRedactedHead(raw) { self.addRequestAttributes(exchange.view($0), of: exchange, in: &span) }
+            exchange.withRedactedHead(raw) {
+                self.addRequestAttributes(exchange.requestView($0), of: exchange, in: &span)
+            }
         }
         return span
     }
 
     /// Returns the parent from `traceparent`, or nil if the header is missing or repeated.
-    private static func parent(of request: RequestView) -> TraceContext? {
+    private static func parentContext(of request: RequestView) -> TraceContext? {
         let parser = request.parser
         var found: HeaderField?
         for index in 0..<parser.headerCount where parser.header(index).known == .traceParent {
@@ -43,7 +45,7 @@ enum ExchangeTracing {
     }
 
     /// Returns the first `tracestate` value, or nil if the header is missing or invalid.
-    private static func state(of request: RequestView) -> UnsafeRawBufferPointer? {
+    private static func traceState(of request: RequestView) -> UnsafeRawBufferPointer? {
         let parser = request.parser
         var state = TraceState()
         var first: UnsafeRawBufferPointer?
@@ -57,7 +59,7 @@ enum ExchangeTracing {
 
     private static func addRequestAttributes(_ request: RequestView, of exchange: Exchange, in span: inout SpanRecord) {
         let (head, bytes) = (request.parser.request, request.bytes)
-        span.add("http.request.method", exchange.method.conventionalName)
+        span.add("http.request.method", exchange.method.openTelemetryName)
         if exchange.method == .other { span.add("http.request.method_original", head.methodName.slice(of: bytes)) }
         span.add("url.scheme", request.client.scheme)
         span.add("url.path", request.path)
@@ -81,7 +83,7 @@ enum ExchangeTracing {
     /// Adds the route's attributes, or drops the span if the route disables tracing.
     static func applyRoute(_ exchange: Exchange, by place: RouteLocation) {
         // A `forward_auth` subrequest uses a synthetic route that the listener may not have.
-        guard let route = exchange.connection.listener.settings.routes.label(at: place) else { return }
+        guard let route = exchange.connection.listener.settings.routes.tracingInfo(at: place) else { return }
         guard route.isTraced else {
             exchange.span = nil
             return
@@ -101,7 +103,7 @@ enum ExchangeTracing {
         span.context.withHeaderValue { text in
             var rewrite = rewrite
             rewrite.traceParent = text
-            rewrite.dropsTraceState = !span.keepsState
+            rewrite.dropsTraceState = !span.keepsTraceState
             write(rewrite)
         }
     }
@@ -146,7 +148,7 @@ enum ExchangeTracing {
             span.add("rpc.system", "grpc")
             if let status = stream.grpcStatus {
                 span.add("rpc.grpc.status_code", status)
-                error = error ?? self.failure(grpcStatus: status).map { "\($0)" }
+                error = error ?? self.serverErrorName(grpcStatus: status).map { "\($0)" }
             }
         }
         if let error { span.add("error.type", error) }
@@ -155,7 +157,7 @@ enum ExchangeTracing {
         worker.spans.add { batch in
             span.end(
                 as: exchange.method.spanName,
-                times: (time &- (now &- exchange.record.started), time),
+                times: (time &- (now &- exchange.record.startedAt), time),
                 hasFailed: error != nil,
                 into: &batch
             )
@@ -163,7 +165,7 @@ enum ExchangeTracing {
     }
 
     /// Returns the name of a gRPC status that is a server error, or nil for success and client errors.
-    private static func failure(grpcStatus status: Int) -> StaticString? {
+    private static func serverErrorName(grpcStatus status: Int) -> StaticString? {
         switch status {
         case 2: "UNKNOWN"
         case 4: "DEADLINE_EXCEEDED"
@@ -183,7 +185,7 @@ extension LocalResponseReason {
 
 extension HTTPWire.Method {
     /// The OpenTelemetry method name, which is `_OTHER` for nonstandard methods.
-    fileprivate var conventionalName: StaticString { self == .other ? "_OTHER" : self.spanName }
+    fileprivate var openTelemetryName: StaticString { self == .other ? "_OTHER" : self.spanName }
 
     fileprivate var spanName: StaticString {
         switch self {

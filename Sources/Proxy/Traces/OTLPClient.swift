@@ -11,25 +11,25 @@ struct OTLPClient: Sendable {
     static let exportTimeout = Duration.seconds(10)
     private static let maxResponseSize = 65_536
 
-    let traces: TracingSettings
+    let settings: TracingSettings
     private let address: HTTPURL
     private let headers: [(name: String, value: String)]
-    private let source: OTLPRequestEncoder
+    private let encoder: OTLPRequestEncoder
     private let client: HTTPClient
 
     /// Creates a client for the configured collector.
     ///
     /// `node` holds the default resource attributes, which the configuration may override. Throws if the URL or the CA
     /// certificates are invalid.
-    init(_ traces: TracingSettings, node: [String: String], version: String, eventLoop: any EventLoop) throws {
-        guard let address = HTTPURL(traces.url) else { throw HTTPClient.Failure(text: "'traces.to' must be a URL") }
-        self.traces = traces
+    init(_ settings: TracingSettings, node: [String: String], version: String, eventLoop: any EventLoop) throws {
+        guard let address = HTTPURL(settings.url) else { throw HTTPClient.Failure(text: "'traces.to' must be a URL") }
+        self.settings = settings
         self.address = address
         self.headers =
-            [("Content-Type", "application/x-protobuf")] + traces.headers.map { (name: $0.name, value: $0.value) }
-        let attributes = node.merging(traces.attributes) { $1 }.sorted { $0.key < $1.key }
-        self.source = OTLPRequestEncoder(attributes.map { (name: $0.key, value: $0.value) }, version: version)
-        self.client = try HTTPClient(trusting: traces.caFile, eventLoop: eventLoop)
+            [("Content-Type", "application/x-protobuf")] + settings.headers.map { (name: $0.name, value: $0.value) }
+        let attributes = node.merging(settings.attributes) { $1 }.sorted { $0.key < $1.key }
+        self.encoder = OTLPRequestEncoder(attributes.map { (name: $0.key, value: $0.value) }, version: version)
+        self.client = try HTTPClient(trusting: settings.caFile, eventLoop: eventLoop)
     }
 
     /// Exports spans, and returns the outcome and any error message.
@@ -38,9 +38,9 @@ struct OTLPClient: Sendable {
             method: "POST",
             self.address,
             headers: self.headers,
-            body: self.source.message(with: spans),
+            body: self.encoder.message(with: spans),
             timeout: time,
-            sizeMax: Self.maxResponseSize
+            maxSize: Self.maxResponseSize
         )
         do throws(HTTPClient.Failure) {
             let response = try await self.client.send(request)

@@ -6,7 +6,7 @@ import Tracing
 /// Trace export.
 extension ProxyServer {
     /// Creates the client for the configured collector, if any.
-    static func collector(
+    static func makeOTLPClient(
         of configuration: Configuration,
         for name: String,
         version: String,
@@ -21,9 +21,9 @@ extension ProxyServer {
     }
 
     /// Creates the collector client for a reload.
-    func collector(of configuration: Configuration) throws -> OTLPClient? {
+    func makeOTLPClient(of configuration: Configuration) throws -> OTLPClient? {
         let name = self.supervisorFactory.environment.nodeName
-        return try Self.collector(of: configuration, for: name, version: self.version, on: self.controlLoop)
+        return try Self.makeOTLPClient(of: configuration, for: name, version: self.version, on: self.controlLoop)
     }
 
     /// Flushes finished spans and starts any export that is due.
@@ -31,6 +31,6 @@ extension ProxyServer {
     /// Call it every second.
     package func exportSpans() {
         for worker in self.workers { worker.eventLoop.execute { worker.spans.flush() } }
-        self.spans.exportPending()
+        self.spanExporter.exportPending()
     }
 }

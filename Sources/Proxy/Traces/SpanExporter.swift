@@ -13,13 +13,13 @@ final class SpanExporter: Sendable {
         var isSending = false
         /// The error of the last export, if it failed.
         var lastError: String?
-        var logged = LoggedState()
+        var lastLogged = LoggedState()
     }
 
     /// The state at the last log message.
     private struct LoggedState {
-        var trouble: String?
-        var lost: UInt64 = 0
+        var errorMessage: String?
+        var lostSpanCount: UInt64 = 0
         var time: ContinuousClock.Instant?
     }
 
@@ -28,7 +28,7 @@ final class SpanExporter: Sendable {
     private static let shutdownTimeout = Duration.seconds(3)
 
     private let state = NIOLockedValueBox(State())
-    private let start = ContinuousClock.now
+    private let startTime = ContinuousClock.now
     private let logger: Logger
 
     init(logger: Logger) { self.logger = logger }
@@ -44,7 +44,7 @@ final class SpanExporter: Sendable {
             state.isRetired = collector == nil
             guard let collector else { return }
             state.collector = collector
-            state.queue.limit = collector.traces.queueSize
+            state.queue.limit = collector.settings.queueSize
             state.queue.resetBackoff()
         }
     }
@@ -59,7 +59,7 @@ final class SpanExporter: Sendable {
         }
         guard isFree else { return }
         Task {
-            while await self.sendNext(now: self.seconds, within: OTLPClient.exportTimeout) {}
+            while await self.sendNext(now: self.elapsedSeconds, within: OTLPClient.exportTimeout) {}
             self.state.withLockedValue { $0.isSending = false }
             self.logStatus()
         }
@@ -69,11 +69,11 @@ final class SpanExporter: Sendable {
     func finish() async {
         let end = ContinuousClock.now + Self.shutdownTimeout
         while .now < end, await self.sendNext(now: .infinity, within: end - .now) {}
-        self.state.withLockedValue { $0.queue.drop() }
-        self.logStatus(isEnd: true)
+        self.state.withLockedValue { $0.queue.dropAll() }
+        self.logStatus(isShuttingDown: true)
     }
 
-    private var seconds: Double { (ContinuousClock.now - self.start) / .seconds(1) }
+    private var elapsedSeconds: Double { (ContinuousClock.now - self.startTime) / .seconds(1) }
 
     /// Sends one request.
     ///
@@ -85,25 +85,25 @@ final class SpanExporter: Sendable {
         guard let (collector, message) = next, !message.isEmpty else { return false }
         let (outcome, trouble) = await collector.send(message, within: time)
         return self.state.withLockedValue { state in
-            state.queue.complete(message, outcome, now: self.seconds)
+            state.queue.complete(message, outcome, now: self.elapsedSeconds)
             state.lastError = trouble
             guard case .retryable = outcome else { return true }
-            if state.isRetired { state.queue.drop() }
+            if state.isRetired { state.queue.dropAll() }
             return false
         }
     }
 
     /// Logs export failures, lost spans and recovery, with rate limiting.
-    private func logStatus(isEnd: Bool = false) {
+    private func logStatus(isShuttingDown: Bool = false) {
         let news = self.state.withLockedValue { state -> (trouble: String?, wasTrouble: Bool, lost: UInt64)? in
-            let logged = state.logged
-            let hasChanged = (state.lastError == nil) != (logged.trouble == nil)
+            let logged = state.lastLogged
+            let hasChanged = (state.lastError == nil) != (logged.errorMessage == nil)
             let interval = hasChanged ? Self.logIntervals.change : Self.logIntervals.loss
-            let isDue = isEnd || logged.time.map { .now - $0 >= interval } ?? true
+            let isDue = isShuttingDown || logged.time.map { .now - $0 >= interval } ?? true
             let all = state.queue.counts.rejected + state.queue.counts.dropped
-            guard isDue, all > logged.lost || hasChanged else { return nil }
-            state.logged = LoggedState(trouble: state.lastError, lost: all, time: .now)
-            return (state.lastError, logged.trouble != nil, all - logged.lost)
+            guard isDue, all > logged.lostSpanCount || hasChanged else { return nil }
+            state.lastLogged = LoggedState(errorMessage: state.lastError, lostSpanCount: all, time: .now)
+            return (state.lastError, logged.errorMessage != nil, all - logged.lostSpanCount)
         }
         guard let news else { return }
         let lost = "\(news.lost)"

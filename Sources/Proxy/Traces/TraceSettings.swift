@@ -9,19 +9,19 @@ final class TraceSettings: Sendable {
     /// Whether incoming trace contexts are continued.
     let followsParents: Bool
     /// The request header that forces sampling on or off, if any.
-    private let header: RequestHeaderLookup?
+    private let samplingHeader: RequestHeaderLookup?
 
     /// Nil for a listener whose requests have no spans.
     init?(_ listener: Listener) {
         guard let sample = listener.sample else { return nil }
         self.sampler = SpanSampler(share: sample.ratePerMillion ?? SpanSampler.rateScale)
         self.followsParents = sample.followsParents ?? true
-        self.header = sample.header.map { RequestHeaderLookup($0) }
+        self.samplingHeader = sample.header.map { RequestHeaderLookup($0) }
     }
 
     /// Returns the request's sampling preference, or nil if it has none.
     func samplingPreference(of request: RequestView) -> Bool? {
-        self.header?.withFirst(in: request) { value in
+        self.samplingHeader?.withFirstValue(in: request) { value in
             value.map { !["0", "false", "off", "no"].contains(String(decoding: $0, as: UTF8.self).lowercased()) }
         }
     }

@@ -8,21 +8,21 @@ extension UpstreamHandler {
     /// The state of a connection that is being opened.
     struct ConnectAttempt {
         /// The current and remaining addresses to try.
-        let round: AddressFailover
+        let failover: AddressFailover
         /// When connecting started, in monotonic nanoseconds.
-        let began: UInt64
+        let startedAt: UInt64
         /// Whether TCP has connected and the TLS handshake is in progress.
-        var isAccepted = false
+        var isTCPConnected = false
     }
 
     /// Connects to one backend address, then calls the pool's `connectEnded` or `connectFailed`.
-    func connect(_ round: AddressFailover, now: UInt64) {
-        self.opening = ConnectAttempt(round: round, began: now)
-        self.pool.worker.timers.set(self, now: now, after: round.timeout)
+    func connect(_ failover: AddressFailover, now: UInt64) {
+        self.connectAttempt = ConnectAttempt(failover: failover, startedAt: now)
+        self.pool.worker.timers.set(self, now: now, after: failover.timeout)
         // Without TLS the PROXY header goes out together with the first request.
         let header = self.tls == nil ? nil : self.proxyHeader?.takeHeader()
         let worker = self.pool.worker
-        self.attach(worker.connector.connect(to: round.address, by: self.tls, after: header, for: worker))
+        self.attach(worker.connector.connect(to: failover.address, by: self.tls, after: header, for: worker))
     }
 
     /// Handles the TCP connect.
@@ -30,17 +30,17 @@ extension UpstreamHandler {
     /// A TLS handshake gets the rest of the connect timeout.
     func transportConnected() {
         // An HTTP/2 stream has no connect state.
-        guard let opening = self.opening else { return }
+        guard let opening = self.connectAttempt else { return }
         guard self.tls != nil else {
             self.markReady()
             return
         }
-        self.opening?.isAccepted = true
+        self.connectAttempt?.isTCPConnected = true
         let now = self.pool.worker.now
         self.pool.worker.timers.set(
             self,
             now: now,
-            after: opening.round.deadline > now ? opening.round.deadline - now : 1
+            after: opening.failover.deadline > now ? opening.failover.deadline - now : 1
         )
     }
 
@@ -48,9 +48,9 @@ extension UpstreamHandler {
     func handshakeCompleted(_ agreed: String?) {
         guard let tls = self.tls, !tls.isEstablished else { return }
         tls.isEstablished = true
-        guard self.opening != nil else { return }
-        if agreed == "h2", let connectionPool = self.pool.http2, let connection = self.connection {
-            self.opening = nil
+        guard self.connectAttempt != nil else { return }
+        if agreed == "h2", let connectionPool = self.pool.http2Pool, let connection = self.connection {
+            self.connectAttempt = nil
             self.pool.worker.timers.clear(self)
             self.detachTransport()
             connectionPool.adopt(connection, backend: self.backend, for: self)
@@ -60,17 +60,17 @@ extension UpstreamHandler {
     }
 
     private func markReady() {
-        self.opening = nil
+        self.connectAttempt = nil
         self.pool.worker.timers.clear(self)
         self.pool.connectEnded(self, .success(()))
     }
 
     /// Reports a failed TCP connect or TLS handshake to the pool.
     func connectFailed(_ opening: ConnectAttempt) {
-        if opening.isAccepted {
+        if opening.isTCPConnected {
             self.pool.connectEnded(self, .failure(self.lastError ?? NIOSSLError.uncleanShutdown))
         } else {
-            self.pool.connectFailed(self, opening.round, self.lastError ?? ChannelError.eof)
+            self.pool.connectFailed(self, opening.failover, self.lastError ?? ChannelError.eof)
         }
     }
 }

@@ -19,7 +19,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// The underlying transport; nil before connecting and after closing.
     private(set) var connection: Connection?
     /// The state of connecting; nil once the connection is established, and for a stream of HTTP/2.
-    var opening: ConnectAttempt?
+    var connectAttempt: ConnectAttempt?
     /// The exchange using this connection; nil while it is idle or abandoned.
     var exchange: Exchange?
     /// The PROXY header, which dedicates the connection to one client; nil in pools without `send_proxy`.
@@ -31,13 +31,13 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Whether this is a single-use HTTP/2 stream.
     var isStream = false
     /// Whether the connection is idle beyond the pool's `keepalive` limit.
-    var isExtra = false
+    var isSurplus = false
     /// Whether the connection is established and not closed.
     private(set) var isOpen = false
     /// Whether bytes are being delivered, and more of the same read may follow.
     private var isReading = false
     /// Set between the end of an exchange and the return to the pool, while the request still counts as in flight.
-    private var isReturning = false
+    private var isReturningToPool = false
     /// The client whose exchange has just ended here; its next request waits until the connection can be reused.
     private var waitingClient: ClientConnection?
     /// The last exchange's backend slot, held until the connection is back in the pool.
@@ -65,7 +65,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         connection.delegate = self
     }
 
-    func opened() {
+    func markOpen() {
         self.isOpen = true
     }
 
@@ -86,7 +86,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.waitingClient = waitingClient
         self.lease = consume lease
         self.endedAt = now
-        self.isReturning = true
+        self.isReturningToPool = true
         if !self.isReading { self.returnIfDrained() }
     }
 
@@ -97,7 +97,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.exchange = nil
         self.lease = consume lease
         self.endedAt = now
-        self.isReturning = true
+        self.isReturningToPool = true
         guard let drainer, drainer.read(rest) else {
             self.close()
             return
@@ -109,7 +109,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
 
     /// Returns the connection to the pool, first reading any data that may follow the response.
     private func returnIfDrained() {
-        guard self.isReturning, self.drainer == nil else { return }
+        guard self.isReturningToPool, self.drainer == nil else { return }
         guard let connection = self.connection, connection.mayHaveMore else {
             self.returnToPool()
             return
@@ -119,9 +119,9 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     }
 
     private func returnToPool() {
-        guard self.isReturning else { return }
-        self.isReturning = false
-        if self.pinnedTo?.isClosed == true || (self.proxyHeader != nil && self.waitingClient?.isGone != false) {
+        guard self.isReturningToPool else { return }
+        self.isReturningToPool = false
+        if self.pinnedTo?.isClosed == true || (self.proxyHeader != nil && self.waitingClient?.isDisconnected != false) {
             // The client that this connection is dedicated to has disconnected.
             self.close()
         } else if self.isOpen {
@@ -130,7 +130,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         _ = self.lease.take()
         let waitingClient = self.waitingClient
         self.waitingClient = nil
-        waitingClient?.backendReturned()
+        waitingClient?.backendReleased()
     }
 
     // MARK: I/O for exchanges
@@ -153,7 +153,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Closes the connection immediately.
     func close() {
         self.exchange = nil
-        self.opening = nil
+        self.connectAttempt = nil
         self.connection?.close()
     }
 
@@ -185,8 +185,8 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
 
     /// Handles the connect timeout or the idle timeout.
     override func deadlineReached(now: UInt64) {
-        if let opening = self.opening {
-            self.lastError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- opening.began)))
+        if let connectAttempt = self.connectAttempt {
+            self.lastError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- connectAttempt.startedAt)))
             self.connection?.close(isOrderly: false)
             return
         }
@@ -207,7 +207,7 @@ extension UpstreamHandler: ConnectionDelegate {
     func received(_ bytes: ByteBuffer) {
         self.isReading = true
         if let exchange = self.exchange {
-            exchange.responseBytes(bytes, from: self)
+            exchange.handleResponseBytes(bytes, from: self)
         } else if let drainer = self.drainer, drainer.read(bytes) {
             if drainer.isComplete { self.drainer = nil }
         } else {
@@ -226,7 +226,7 @@ extension UpstreamHandler: ConnectionDelegate {
 
     func inputEnded() {
         if self.allowsHalfClosure || self.isStream, let exchange = self.exchange {
-            exchange.upstreamFinished()
+            exchange.upstreamHalfClosed()
             return
         }
         // Flush the data received before the EOF. The connection must not be reused.
@@ -244,13 +244,13 @@ extension UpstreamHandler: ConnectionDelegate {
         self.isOpen = false
         self.lastError = self.lastError ?? error
         self.isReading = false
-        if self.tls != nil, self.opening?.isAccepted != false {
-            let (name, isSecured) = (self.backend.shared.name, self.opening == nil)
+        if self.tls != nil, self.connectAttempt?.isTCPConnected != false {
+            let (name, isSecured) = (self.backend.shared.name, self.connectAttempt == nil)
             self.pool.shared.tls?.connectionEnded(self.lastError, at: name, host: self.host, isSecured: isSecured)
         }
-        if let opening = self.opening.take() {
+        if let connectAttempt = self.connectAttempt.take() {
             self.connection = nil
-            self.connectFailed(opening)
+            self.connectFailed(connectAttempt)
             return
         }
         self.returnToPool()

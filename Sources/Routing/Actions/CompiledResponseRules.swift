@@ -40,7 +40,7 @@ package final class CompiledResponseRules: Sendable {
         /// Returns the replaced value, or nil if the regex does not match.
         func value(for value: [UInt8], _ budget: MatchBudget) -> [UInt8]? {
             guard value.withUnsafeBytes({ self.regex.matches($0, within: budget) }) == true else { return nil }
-            let groups = self.regex.groups(value)
+            let groups = self.regex.captureRanges(value)
             return self.parts.flatMap { part -> [UInt8] in
                 switch part {
                 case .text(let text): Array(text.utf8)
@@ -110,7 +110,7 @@ package final class CompiledResponseRules: Sendable {
     ///   - now: The Unix time in seconds.
     ///   - budget: The work limit for matching headers.
     /// - Returns: The new head, or nil if no rule matches. The body is unaffected.
-    package func head(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: MatchBudget) -> [UInt8]? {
+    package func rewriteHead(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: MatchBudget) -> [UInt8]? {
         var headers = HeaderLines(head).map { Header(name: Array($0.name), value: Array($0.value)) }
         var currentStatus = status
         var isChanged = false
@@ -119,9 +119,9 @@ package final class CompiledResponseRules: Sendable {
                 rule.conditions.allSatisfy({ $0.matches(for: headers, budget) })
             else { continue }
             isChanged = true
-            Self.change(&headers, by: rule, budget)
+            Self.editHeaders(&headers, by: rule, budget)
             if let expiry = rule.expiry, !rule.statuses.isEmpty || Self.expirableStatuses.contains(currentStatus) {
-                Self.set(expiry, in: &headers, now: now)
+                Self.applyExpiry(expiry, in: &headers, now: now)
             }
             // 204 and 304 have no body, but a different status would imply one.
             if let new = rule.status, ![204, 304].contains(currentStatus) { currentStatus = new }
@@ -132,7 +132,7 @@ package final class CompiledResponseRules: Sendable {
         return output + [0x0D, 0x0A]
     }
 
-    private static func change(_ headers: inout [Header], by rule: CompiledRule, _ budget: MatchBudget) {
+    private static func editHeaders(_ headers: inout [Header], by rule: CompiledRule, _ budget: MatchBudget) {
         for replacement in rule.replacements {
             for index in headers.indices where headers[index].isNamed(replacement.name) {
                 if let value = replacement.value(for: headers[index].value, budget) { headers[index].value = value }
@@ -145,7 +145,11 @@ package final class CompiledResponseRules: Sendable {
         }
     }
 
-    private static func set(_ expiry: ResponseSettings.ResponseRule.Expiry, in headers: inout [Header], now: Int) {
+    private static func applyExpiry(
+        _ expiry: ResponseSettings.ResponseRule.Expiry,
+        in headers: inout [Header],
+        now: Int
+    ) {
         let (date, control) =
             switch expiry {
             case .after(let time): (now + Int(time.components.seconds), "max-age=\(time.components.seconds)")

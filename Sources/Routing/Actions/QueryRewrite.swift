@@ -3,18 +3,18 @@ import HTTPWire
 
 /// A route's compiled query rewrite.
 struct QueryRewrite: Sendable {
-    private struct Text: Sendable {
-        let plain: [UInt8]
+    private struct TemplatedString: Sendable {
+        let literal: [UInt8]
         /// Nil if the string contains no variables.
         let template: CompiledTemplate?
 
         init(_ text: String, for context: EscapingContext) {
-            self.plain = Array(text.utf8)
+            self.literal = Array(text.utf8)
             self.template = CompiledTemplate(text, for: context)
         }
 
         func bytes(_ values: TemplateValues) -> [UInt8] {
-            guard let template = self.template else { return self.plain }
+            guard let template = self.template else { return self.literal }
             var text: [UInt8] = []
             template.write(values, to: &text)
             return text
@@ -22,18 +22,18 @@ struct QueryRewrite: Sendable {
     }
 
     private enum Form: Sendable {
-        case whole(Text)
-        case parameters(set: [(name: [UInt8], value: Text)], dropped: Set<[UInt8]>)
+        case whole(TemplatedString)
+        case parameters(set: [(name: [UInt8], value: TemplatedString)], dropped: Set<[UInt8]>)
     }
 
     private let form: Form
 
     init(_ change: Route.QueryChange) {
         switch change {
-        case .whole(let text): self.form = .whole(Text(text, for: .query))
+        case .whole(let text): self.form = .whole(TemplatedString(text, for: .query))
         case .parameters(let set, let removed):
             self.form = .parameters(
-                set: set.map { (QueryEncoding.encoded(Array($0.name.utf8)), Text($0.value, for: .text)) },
+                set: set.map { (QueryEncoding.encoded(Array($0.name.utf8)), TemplatedString($0.value, for: .text)) },
                 dropped: Set((set.map(\.name) + removed).map { Array($0.utf8) })
             )
         }

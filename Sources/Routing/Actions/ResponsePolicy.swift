@@ -18,7 +18,7 @@ package final class ResponsePolicy: Sendable {
     /// The rewrite for URLs in responses; nil for the default behavior.
     package let urlRewrite: ResponseURLRewrite?
     /// The compiled `response_rules`, if any.
-    package let changes: CompiledResponseRules?
+    package let responseRules: CompiledResponseRules?
 
     /// Compiles the settings of a listener or route; nil if there are none.
     ///
@@ -37,9 +37,9 @@ package final class ResponsePolicy: Sendable {
         self.compression = compression.map { CompressionRules($0) }
         self.compressionLevel = compression?.level ?? 1
         self.urlRewrite = ResponseURLRewrite(responses.rewriteBack ?? .defaults, for: route)
-        self.changes = CompiledResponseRules(responses.rules ?? [])
+        self.responseRules = CompiledResponseRules(responses.rules ?? [])
         if self.errorPages == nil, self.interceptedStatuses.isEmpty, self.compression == nil, self.urlRewrite == nil,
-            self.changes == nil
+            self.responseRules == nil
         {
             return nil
         }
@@ -57,7 +57,7 @@ extension CompressionRules {
             case .zstd: .zstd
             }
         }
-        self.init(codings: codings, types: compression.types, sizeMin: compression.minSize)
+        self.init(codings: codings, types: compression.types, minSize: compression.minSize)
     }
 }
 

@@ -7,7 +7,7 @@ package final class RetryPolicy: Sendable {
     /// Nanoseconds to wait for a response to start when another attempt is possible; nil for no limit.
     package let perTryTimeout: UInt64?
     /// Whether an attempt that exceeds `perTryTimeout` keeps running alongside the next one (hedging).
-    package let hedges: Bool
+    package let isHedgingEnabled: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
     package let backendWait: UInt64
     /// The default for `backendWait`.
@@ -16,14 +16,14 @@ package final class RetryPolicy: Sendable {
 
     package init(_ retries: RetrySettings) {
         var rules = RetryRules()
-        rules.attemptsMax = retries.attempts
+        rules.maxAttempts = retries.attempts
         rules.onConnectFailure = retries.onConnectFailure
         rules.onReset = retries.onReset
         rules.includesNonIdempotent = retries.includesNonIdempotent
         rules.retriesOnStatusOrTimeout = !retries.statuses.isEmpty || retries.perTryTimeout != nil
         self.rules = rules
         self.perTryTimeout = retries.perTryTimeout?.nanoseconds
-        self.hedges = retries.hedges
+        self.isHedgingEnabled = retries.hedges
         self.backendWait = retries.wait.nanoseconds
         self.statuses = retries.statuses
     }
@@ -37,7 +37,7 @@ package final class RetryPolicy: Sendable {
 /// The default is to retry whenever it is safe.
 package struct RetryRules: Equatable, BitwiseCopyable {
     /// The maximum number of attempts, including the first.
-    package var attemptsMax: Int
+    package var maxAttempts: Int
     /// Whether to retry after a connect failure.
     package var onConnectFailure: Bool
     /// Whether to retry when the connection closes before the response.
@@ -49,7 +49,7 @@ package struct RetryRules: Equatable, BitwiseCopyable {
 
     /// Creates the default rules.
     package init() {
-        self.attemptsMax = Self.defaultAttempts
+        self.maxAttempts = Self.defaultAttempts
         self.onConnectFailure = true
         self.onReset = true
         self.includesNonIdempotent = false

@@ -9,7 +9,7 @@ package final class RouteActions: Sendable {
     package enum Target: Sendable {
         case pool(Int)
         case split(WeightedSplit)
-        case named(DynamicPoolSelector)
+        case dynamicPool(DynamicPoolSelector)
         case redirect(RedirectResponse)
         case respond(PreparedResponse)
     }
@@ -44,7 +44,7 @@ package final class RouteActions: Sendable {
             case .respond where self.hasOnlyFiles: .respond(.missingFile)
             case .pool(let pool): .pool(pool)
             case .split(let shares, let key): .split(WeightedSplit(shares, key: key))
-            case .named(let text, let pools): .named(DynamicPoolSelector(text, pools: pools))
+            case .named(let text, let pools): .dynamicPool(DynamicPoolSelector(text, pools: pools))
             case .redirect(let redirect): .redirect(RedirectResponse(redirect, match: route.match))
             case .respond(let response): .respond(PreparedResponse(response))
             }
@@ -55,7 +55,7 @@ package final class RouteActions: Sendable {
 
 extension Route {
     /// The pool index if the route only forwards to a pool; otherwise nil.
-    package var plainPool: Int? {
+    package var forwardOnlyPoolIndex: Int? {
         guard case .pool(let pool) = self.target, self == Route(match: self.match, pool: pool) else { return nil }
         return pool
     }

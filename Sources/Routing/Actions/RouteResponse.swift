@@ -36,7 +36,7 @@ extension RouteResponse {
     package static func directoryRedirect(_ view: RequestView) -> Self {
         var head = Array("HTTP/1.1 301 \(ReasonPhrase.of(301))\r\nLocation: ".utf8)
         // A leading `//` would be read as another host.
-        head += repeatElement("/.".utf8, count: RequestPath.extraSlashes(view.path) > 0 ? 1 : 0).joined()
+        head += repeatElement("/.".utf8, count: RequestPath.extraLeadingSlashCount(view.path) > 0 ? 1 : 0).joined()
         head.appendEscapedURI(view.path)
         head.append(UInt8(ascii: "/"))
         if view.parser.request.hasQuery {

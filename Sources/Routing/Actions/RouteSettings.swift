@@ -18,7 +18,7 @@ package final class RouteSettings: Sendable {
     /// Overrides the tunnel timeout, in nanoseconds.
     package let tunnelTimeout: UInt64?
     /// Overrides the listener's request body size limit, in bytes.
-    package let bodySizeMax: UInt64?
+    package let maxBodySize: UInt64?
     /// Overrides the pool's retry settings.
     package let retries: RetryPolicy?
     /// Overrides the listener's allowed upgrade protocols.
@@ -45,7 +45,7 @@ package final class RouteSettings: Sendable {
         self.bodyTimeout = route.timeouts.body?.nanoseconds
         self.tunnelTimeout = route.timeouts.tunnel?.nanoseconds
         self.upgrades = route.upgrades.map { UpgradeProtocols($0) }
-        self.bodySizeMax =
+        self.maxBodySize =
             switch route.limits.bodySize {
             case nil: nil
             case .unlimited: .max
@@ -73,7 +73,7 @@ extension HeaderEdits {
     convenience init?(_ changes: Route.HeaderChanges) {
         guard !changes.isEmpty else { return nil }
         self.init(
-            dropped: changes.remove + changes.set.map(\.name),
+            droppedNames: changes.remove + changes.set.map(\.name),
             lines: (changes.set + changes.add).map { ($0.name, $0.value) }
         )
     }

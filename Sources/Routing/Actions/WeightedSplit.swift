@@ -3,16 +3,16 @@ package import ApusConfiguration
 /// Splits requests between pools in proportion to their weights.
 package struct WeightedSplit: Sendable {
     /// The targets with a positive weight.
-    private let shares: [Route.WeightedTarget]
+    private let targets: [Route.WeightedTarget]
     /// The cumulative weight at each target.
     private let cumulativeWeights: [UInt64]
     /// The request attribute hashed to choose a pool; ``HashKeySource/none`` chooses at random.
     package let key: HashKeySource
 
-    init(_ shares: [Route.WeightedTarget], key: Pool.HashKey?) {
-        self.shares = shares.filter { $0.weight > 0 }
+    init(_ targets: [Route.WeightedTarget], key: Pool.HashKey?) {
+        self.targets = targets.filter { $0.weight > 0 }
         var cumulativeWeights: [UInt64] = []
-        for share in self.shares { cumulativeWeights.append((cumulativeWeights.last ?? 0) + UInt64(share.weight)) }
+        for share in self.targets { cumulativeWeights.append((cumulativeWeights.last ?? 0) + UInt64(share.weight)) }
         self.cumulativeWeights = cumulativeWeights
         self.key = key.map(HashKeySource.init) ?? .none
     }
@@ -20,10 +20,10 @@ package struct WeightedSplit: Sendable {
     /// Maps a uniformly distributed number to a target; nil if all weights are 0.
     ///
     /// Targets occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
-    package func share(for number: UInt64) -> Route.WeightedTarget? {
+    package func target(for number: UInt64) -> Route.WeightedTarget? {
         guard let total = self.cumulativeWeights.last else { return nil }
         let point = number.multipliedFullWidth(by: total).high
-        return self.shares[self.cumulativeWeights.firstIndex { point < $0 } ?? 0]
+        return self.targets[self.cumulativeWeights.firstIndex { point < $0 } ?? 0]
     }
 
     /// Remixes a hash key so that the pool choice is independent of a backend choice that uses the same key.

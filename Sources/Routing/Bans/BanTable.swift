@@ -13,22 +13,22 @@ package final class BanTable: Sendable {
     private static let escalationPeriod: UInt64 = 86_400_000
 
     /// The bans of single clients and of keys.
-    package let clients = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
+    package let clientBans = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
     /// Manual bans of whole networks, looked up once per prefix length in use.
-    package let networks = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
+    package let networkBans = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
     private let prefixLengthCache = Mutex<(changes: UInt64, all: [Int])>((0, []))
     private let offenses = Mutex(OffenseCounts())
-    private let lists = Mutex<[String: IPBlocklist]>([:])
-    private let created = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
+    private let blocklists = Mutex<[String: IPBlocklist]>([:])
+    private let createdBans = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
     private let node: String
 
     package init(node: String) { self.node = node }
 
     /// Whether any ban has ever been recorded.
-    var isUsed: Bool { self.clients.changes != 0 || self.networks.changes != 0 }
+    var hasRecordedBans: Bool { self.clientBans.writeCount != 0 || self.networkBans.writeCount != 0 }
 
     package func table(of subject: BanSubject) -> SharedTable {
-        subject.key.kind >= BanSubject.clientKind ? self.clients : self.networks
+        subject.key.kind >= BanSubject.clientKind ? self.clientBans : self.networkBans
     }
 
     /// The subject's active entry, if any.
@@ -42,31 +42,33 @@ package final class BanTable: Sendable {
     package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> SharedTableRecord? {
         let client = BanSubject(client: address)
         var found = self.entry(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
-        guard self.networks.changes != 0 else { return found }
-        for length in self.prefixLengths where found?.entry.number != 0 && (length > 96 || !address.isIPv4) {
+        guard self.networkBans.writeCount != 0 else { return found }
+        for length in self.prefixLengths where found?.entry.inlineValue != 0 && (length > 96 || !address.isIPv4) {
             let network = BanSubject.network(IPNetwork(address, prefix: length - (address.isIPv4 ? 96 : 0)))
-            guard let entry = self.entry(of: network, now: now()), found == nil || entry.number == 0 else { continue }
+            guard let entry = self.entry(of: network, now: now()), found == nil || entry.inlineValue == 0 else {
+                continue
+            }
             found = SharedTableRecord(network.key, entry)
         }
         return found
     }
 
     private var prefixLengths: [Int] {
-        let changes = self.networks.changes
+        let changes = self.networkBans.writeCount
         return self.prefixLengthCache.withLock { prefixLengthCache in
             guard prefixLengthCache.changes != changes else { return prefixLengthCache.all }
             var all: Set<Int> = []
-            self.networks.forEachBatch { all.formUnion($0.lazy.map { Int($0.key.kind) }) }
+            self.networkBans.forEachBatch { all.formUnion($0.lazy.map { Int($0.key.kind) }) }
             prefixLengthCache = (changes, all.sorted(by: >))
             return prefixLengthCache.all
         }
     }
 
     /// The blocklist for a source, which is empty until first loaded.
-    package func list(_ source: BanList) -> IPBlocklist {
-        self.lists.withLock { lists in
-            let list = lists[source.location] ?? IPBlocklist()
-            lists[source.location] = list
+    package func blocklist(_ source: BanList) -> IPBlocklist {
+        self.blocklists.withLock { blocklists in
+            let list = blocklists[source.location] ?? IPBlocklist()
+            blocklists[source.location] = list
             return list
         }
     }
@@ -82,7 +84,7 @@ package final class BanTable: Sendable {
         let entry = self.table(of: subject).update(subject.key) { existing in
             // Outlive the old entry, so that a returning member cannot resurrect it.
             var entry = SharedTableEntry(time: now, end: end, expiry: max(end, existing?.expiry ?? 0))
-            (entry.number, entry.isEvictedLast) = (UInt32(clamping: limit), true)
+            (entry.inlineValue, entry.isEvictedLast) = (UInt32(clamping: limit), true)
             entry.content = Packer.bytes(BanInfo(level: 0, reason: reason, origin: self.node))
             return entry
         }
@@ -92,11 +94,11 @@ package final class BanTable: Sendable {
     // MARK: Rules
 
     /// Counts an offense at this node.
-    func count(_ subject: BanSubject, by rule: CompiledBanRule, now: UInt64) {
+    func recordOffense(_ subject: BanSubject, by rule: CompiledBanRule, now: UInt64) {
         var one = OffenseReport()
-        (one.rule, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.window)
+        (one.ruleID, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.window)
         self.add(one, by: rule, now: now)
-        self.clients.announce()
+        self.clientBans.signalUpdate()
     }
 
     /// Counts offenses reported by another node.
@@ -105,16 +107,16 @@ package final class BanTable: Sendable {
     }
 
     private func add(_ offenses: OffenseReport, by localRule: CompiledBanRule?, now: UInt64) {
-        let previous = self.clients[offenses.subject]
+        let previous = self.clientBans[offenses.subject]
         // A rate-limited client that keeps offending can still be banned.
-        let since = previous?.number == 0 ? previous?.end ?? 0 : 0
+        let since = previous?.inlineValue == 0 ? previous?.end ?? 0 : 0
         guard since <= now,
             let rule = self.offenses.withLock({ $0.add(offenses, by: localRule, since: since, now: now) })
         else {
             return
         }
-        let entry = self.clients.update(offenses.subject) { existing in
-            if let existing, existing.end > now, existing.number == 0 { return nil }
+        let entry = self.clientBans.update(offenses.subject) { existing in
+            if let existing, existing.end > now, existing.inlineValue == 0 { return nil }
             let level = min(32, existing.map { $0.expiry > now ? BanInfo($0).level : 0 } ?? 0) + 1
             let end = now + rule.duration(level: level)
             var entry = SharedTableEntry(time: now, end: end, expiry: end + Self.escalationPeriod)
@@ -122,9 +124,9 @@ package final class BanTable: Sendable {
             return entry
         }
         guard let entry else { return }
-        self.created.withLock { created in
-            created.count += 1
-            if created.untold.count < 10 { created.untold.append(SharedTableRecord(offenses.subject, entry)) }
+        self.createdBans.withLock { createdBans in
+            createdBans.count += 1
+            if createdBans.untold.count < 10 { createdBans.untold.append(SharedTableRecord(offenses.subject, entry)) }
         }
     }
 
@@ -133,22 +135,22 @@ package final class BanTable: Sendable {
 
     /// The first ten bans created by rules on this node since the last call, for logging.
     package func takeNewBans() -> [SharedTableRecord] {
-        self.created.withLock { created in
-            defer { created.untold = [] }
-            return created.untold
+        self.createdBans.withLock { createdBans in
+            defer { createdBans.untold = [] }
+            return createdBans.untold
         }
     }
 
     /// The number of bans created by rules on this node.
-    package var createdCount: Int { self.created.withLock { $0.count } }
+    package var createdCount: Int { self.createdBans.withLock { $0.count } }
 
     /// Removes expired offenses, and blocklists that are not in `sources`.
     package func sweep(keeping sources: [BanList], now: UInt64) {
         self.offenses.withLock { $0.sweep(now: now) }
-        self.lists.withLock { lists in
-            for (location, list) in lists where list.count > 0 && !sources.contains(where: { $0.location == location })
-            {
-                lists[location] = nil
+        self.blocklists.withLock { blocklists in
+            for (location, list) in blocklists
+            where list.count > 0 && !sources.contains(where: { $0.location == location }) {
+                blocklists[location] = nil
             }
         }
     }

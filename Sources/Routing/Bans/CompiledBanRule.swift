@@ -7,7 +7,7 @@ import HTTPWire
 package final class CompiledBanRule: Sendable {
     /// An identifier that is equal on all nodes with the same configuration.
     let id: UInt64
-    let count: Int
+    let threshold: Int
     /// The counting window in milliseconds.
     let window: UInt64
     /// The reason recorded in this rule's bans.
@@ -15,22 +15,22 @@ package final class CompiledBanRule: Sendable {
     let key: LimitKey
     private let rule: BanRule
     /// The source of the client key; nil uses the IP address.
-    private let source: HashKeySource?
+    private let keySource: HashKeySource?
     private let keySeed: UInt64
-    private let paths: [[UInt8]]
-    private let exempt: AddressSet
+    private let trapPaths: [[UInt8]]
+    private let exemptAddresses: AddressSet
     fileprivate let banTable: BanTable
     private static let fetchSiteHeader = RequestHeaderLookup("sec-fetch-site")
 
     /// Compiles a rule.
     ///
     /// `owner` identifies the listener or route and the rule's index in it.
-    init(_ rule: BanRule, owner: String, exempt: AddressSet, banTable: BanTable) {
-        (self.rule, self.exempt, self.banTable) = (rule, exempt, banTable)
-        (self.id, self.count, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
-        (self.key, self.source) = (LimitKey(rule.key), rule.key.map { HashKeySource($0) })
+    init(_ rule: BanRule, owner: String, exemptAddresses: AddressSet, banTable: BanTable) {
+        (self.rule, self.exemptAddresses, self.banTable) = (rule, exemptAddresses, banTable)
+        (self.id, self.threshold, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
+        (self.key, self.keySource) = (LimitKey(rule.key), rule.key.map { HashKeySource($0) })
         self.keySeed = XXH64.hash(rule.key.map(Self.text) ?? "")
-        self.paths = rule.paths.map { path in
+        self.trapPaths = rule.paths.map { path in
             Array(path.utf8).withUnsafeBytes { RequestPath.withNormalized($0) { Array($0) } }
         }
         let statuses = rule.statuses.map { $0.count == 1 ? "\($0.lowerBound)" : "\($0.lowerBound / 100)xx" }
@@ -59,9 +59,9 @@ package final class CompiledBanRule: Sendable {
 
     /// The subject that a request would count against; nil if no outcome can count and no key ban can apply.
     package func candidate(in request: RequestView) -> BanCandidate? {
-        guard !self.exempt.contains(request.client.address) else { return nil }
+        guard !self.exemptAddresses.contains(request.client.address) else { return nil }
         let hitTrapPath = self.isTrapPath(request)
-        if let value = self.source?.keyIfPresent(request) {
+        if let value = self.keySource?.keyIfPresent(request) {
             return BanCandidate(
                 rule: self,
                 subject: .key(HashMixer.combine(self.keySeed, value)),
@@ -76,14 +76,14 @@ package final class CompiledBanRule: Sendable {
 
     /// The candidate for a request of which only the client address is known.
     package func candidate(at address: IPAddress?) -> BanCandidate? {
-        guard let address, !self.exempt.contains(address) else { return nil }
+        guard let address, !self.exemptAddresses.contains(address) else { return nil }
         return BanCandidate(rule: self, subject: BanSubject(client: address), hitTrapPath: false)
     }
 
     private func isTrapPath(_ request: RequestView) -> Bool {
-        guard !self.paths.isEmpty else { return false }
+        guard !self.trapPaths.isEmpty else { return false }
         let isMatch = RequestPath.withNormalized(request.path) { path in
-            self.paths.contains { trap in
+            self.trapPaths.contains { trap in
                 path.starts(with: trap)
                     && (path.count == trap.count || trap.last == UInt8(ascii: "/")
                         || path[trap.count] == UInt8(ascii: "/"))
@@ -93,7 +93,7 @@ package final class CompiledBanRule: Sendable {
         return isMatch && !Self.fetchSiteHeader.contains(in: request) { $0.elementsEqual("cross-site".utf8) }
     }
 
-    fileprivate func counts(_ outcome: BanCandidate.Outcome) -> Bool {
+    fileprivate func isOffense(_ outcome: BanCandidate.Outcome) -> Bool {
         let offenses = self.rule.offenses
         if outcome.isFailedLogin, offenses.contains(.failedLogins) { return true }
         if outcome.isLocalResponse, [400, 403, 413, 414, 429, 431].contains(outcome.status),
@@ -135,7 +135,7 @@ package struct BanCandidate: Sendable {
     ///
     /// `now` is in Unix milliseconds.
     package func record(_ outcome: Outcome, now: @autoclosure () -> UInt64) {
-        guard self.hitTrapPath || self.rule.counts(outcome) else { return }
-        self.rule.banTable.count(self.subject, by: self.rule, now: now())
+        guard self.hitTrapPath || self.rule.isOffense(outcome) else { return }
+        self.rule.banTable.recordOffense(self.subject, by: self.rule, now: now())
     }
 }

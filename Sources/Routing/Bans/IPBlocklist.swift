@@ -33,11 +33,11 @@ package final class IPBlocklist: Sendable {
     /// Keeps the old ones if it throws.
     package func read(_ bytes: [UInt8]) throws(LoadError) {
         // Ignore networks that cover all of IPv4 or all addresses; they are always a mistake.
-        let networks = try Self.networks(in: bytes).filter {
-            !($0.address.high == 0 && $0.prefix <= 96 && $0.last.low >= IPAddress(v4: .max).low)
+        let networks = try Self.parseNetworks(in: bytes).filter {
+            !($0.address.high == 0 && $0.prefix <= 96 && $0.lastAddress.low >= IPAddress(v4: .max).low)
         }
         let all: [(first: AddressBits, last: AddressBits)] = networks.map {
-            (($0.address.high, $0.address.low), ($0.last.high, $0.last.low))
+            (($0.address.high, $0.address.low), ($0.lastAddress.high, $0.lastAddress.low))
         }
         var ranges: [(first: AddressBits, last: AddressBits)] = []
         for range in all.sorted(by: { $0.first < $1.first }) {
@@ -78,9 +78,10 @@ package final class IPBlocklist: Sendable {
     // MARK: Formats
 
     /// Parses one address per line, CrowdSec's CSV or JSON, or Spamhaus's JSON lines.
-    private static func networks(in bytes: [UInt8]) throws(LoadError) -> [IPNetwork] {
+    private static func parseNetworks(in bytes: [UInt8]) throws(LoadError) -> [IPNetwork] {
         let text = YAMLDocument.text(of: bytes).trimmingPrefix("\u{FEFF}")
-        if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first), JSONLimits.allow(text.utf8),
+        if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first),
+            JSONLimits.isWithinLimits(text.utf8),
             let whole = try? JSONDecoder().decode(BlocklistJSONValue?.self, from: Data(text.utf8))
                 ?? BlocklistJSONValue()
         {
@@ -91,11 +92,11 @@ package final class IPBlocklist: Sendable {
             let words = line.prefix { $0 != UInt8(ascii: "#") && $0 != UInt8(ascii: ";") }
                 .split { $0 <= 32 || $0 == UInt8(ascii: ",") }.map { Substring($0) }
             guard let first = words.first, first != "id" else { continue }
-            if first.hasPrefix("{"), JSONLimits.allow(line),
+            if first.hasPrefix("{"), JSONLimits.isWithinLimits(line),
                 let value = try? JSONDecoder().decode(BlocklistJSONValue.self, from: Data(line))
             {
                 networks += value.addresses.compactMap { IPNetwork($0) }
-            } else if let network = IPNetwork(first) ?? words.lazy.compactMap(self.scoped).first {
+            } else if let network = IPNetwork(first) ?? words.lazy.compactMap(self.parseCrowdSecNetwork).first {
                 networks.append(network)
             } else {
                 invalidLines.append(index + 1)
@@ -109,7 +110,7 @@ package final class IPBlocklist: Sendable {
     }
 
     /// Reads `Ip:192.0.2.1` and `Range:192.0.2.0/24`.
-    private static func scoped(_ word: Substring) -> IPNetwork? {
+    private static func parseCrowdSecNetwork(_ word: Substring) -> IPNetwork? {
         ["Ip:", "Range:"].first { word.hasPrefix($0) }.flatMap { IPNetwork(word.dropFirst($0.count)) }
     }
 }

@@ -8,29 +8,36 @@ package final class ListenerBans: Sendable {
     private let banTable: BanTable
     private let buckets: TokenBucketTable
     /// Trusted proxies, PROXY protocol senders, and addresses that any rule excepts.
-    private let exempt: AddressSet
-    private let lists: [IPBlocklist]
+    private let exemptAddresses: AddressSet
+    private let blocklists: [IPBlocklist]
 
     /// Creates the listener's ban state.
     ///
     /// `excepted` lists the addresses that are never banned.
     package init(_ listener: Listener, excepted: [AddressRange], banTable: BanTable, buckets: TokenBucketTable) {
         (self.banTable, self.buckets) = (banTable, buckets)
-        self.exempt = AddressSet(listener.trustedProxies + listener.acceptProxy + excepted)
-        self.lists = listener.bans.flatMap(\.lists).map { banTable.list($0) }
+        self.exemptAddresses = AddressSet(listener.trustedProxies + listener.acceptProxy + excepted)
+        self.blocklists = listener.bans.flatMap(\.lists).map { banTable.blocklist($0) }
     }
 
     /// Compiles the ban rules of the listener or one of its routes into request limits.
     func limits(_ rules: [BanRule], owner: String) -> [RequestLimit] {
         rules.enumerated().filter(\.element.countsOffenses).map { index, rule in
-            .ban(CompiledBanRule(rule, owner: "\(owner) \(index)", exempt: self.exempt, banTable: self.banTable))
+            .ban(
+                CompiledBanRule(
+                    rule,
+                    owner: "\(owner) \(index)",
+                    exemptAddresses: self.exemptAddresses,
+                    banTable: self.banTable
+                )
+            )
         }
     }
 
     /// Whether connections from a peer are rejected outright.
     package func rejectsConnection(_ address: IPAddress?) -> Bool {
         guard let address, let record = self.record(for: address) else { return false }
-        return record.entry.number == 0
+        return record.entry.inlineValue == 0
     }
 
     /// The rejection reason and Retry-After seconds for a client's request; nil if it is allowed.
@@ -38,9 +45,9 @@ package final class ListenerBans: Sendable {
     /// `now` is in monotonic nanoseconds.
     package func rejection(of address: IPAddress?, now: UInt64) -> (reason: LocalResponseReason, retryAfter: Int?)? {
         guard let address, let record = self.record(for: address) else { return nil }
-        guard record.entry.number > 0 else { return (.banned, nil) }
+        guard record.entry.inlineValue > 0 else { return (.banned, nil) }
         let key = HashMixer.combine(HashMixer.combine(record.key.high, record.key.low), record.entry.time)
-        let wait = self.buckets.take(from: TokenBucket(perMinute: UInt64(record.entry.number)), key: key, now: now)
+        let wait = self.buckets.take(from: TokenBucket(perMinute: UInt64(record.entry.inlineValue)), key: key, now: now)
         return wait.map { (.rateLimited, Int(clamping: $0 / 1_000_000_000 + 1)) }
     }
 
@@ -48,9 +55,9 @@ package final class ListenerBans: Sendable {
     ///
     /// A blocklist match is returned as a full ban.
     private func record(for address: IPAddress) -> SharedTableRecord? {
-        guard !self.lists.isEmpty || self.banTable.isUsed else { return nil }
-        let isListed = self.lists.contains { $0.contains(address) }
+        guard !self.blocklists.isEmpty || self.banTable.hasRecordedBans else { return nil }
+        let isListed = self.blocklists.contains { $0.contains(address) }
         let record = isListed ? SharedTableRecord() : self.banTable.record(for: address, now: WallClock.milliseconds)
-        return record == nil || self.exempt.contains(address) ? nil : record
+        return record == nil || self.exemptAddresses.contains(address) ? nil : record
     }
 }

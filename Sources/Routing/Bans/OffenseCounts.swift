@@ -3,7 +3,7 @@ package import Statistics
 
 /// One client's offenses against one rule on one node, as reported to other members.
 package struct OffenseReport: Packable, Sendable, Equatable {
-    var rule: UInt64 = 0
+    var ruleID: UInt64 = 0
     var subject = SharedTableKey(high: 0, low: 0, kind: 0)
     var count = 0
     /// How long the offenses count, in milliseconds.
@@ -12,7 +12,7 @@ package struct OffenseReport: Packable, Sendable, Equatable {
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
-        packer.number(&rule)
+        packer.number(&ruleID)
         subject.pack(&packer)
         packer.number(&count)
         packer.number(&window)
@@ -56,7 +56,7 @@ struct OffenseCounts {
     mutating func add(_ offenses: OffenseReport, by rule: CompiledBanRule?, since: UInt64, now: UInt64)
         -> CompiledBanRule?
     {
-        let key = Key(rule: offenses.rule, subject: offenses.subject)
+        let key = Key(rule: offenses.ruleID, subject: offenses.subject)
         if self.records.count >= Self.limits.clients { self.evict(now: now) }
         var record = self.records.removeValue(forKey: key) ?? Record()
         (record.window, record.rule) = (offenses.window, rule ?? record.rule)
@@ -67,7 +67,7 @@ struct OffenseCounts {
         } else {
             record.buckets.append((now, count))
         }
-        if let rule = record.rule, record.sum >= rule.count { return rule }
+        if let rule = record.rule, record.sum >= rule.threshold { return rule }
         self.records[key] = record
         if rule != nil, self.unreported.count < Self.limits.untold || self.unreported[key] != nil {
             var report = offenses

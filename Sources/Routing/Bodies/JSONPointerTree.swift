@@ -5,11 +5,11 @@ struct JSONPointerTree: Sendable {
         /// The index of the parent node; the root's own index for the root.
         let parent: Int
         /// The pointer that ends here; -1 for none.
-        fileprivate(set) var pointer = -1
+        fileprivate(set) var pointerIndex = -1
         /// Child node indices, by object key.
-        fileprivate(set) var members = ByteStringTable([:])
+        fileprivate(set) var childrenByKey = ByteStringTable([:])
         /// Child node indices, by array index.
-        fileprivate(set) var elements: [Int: Int] = [:]
+        fileprivate(set) var childrenByIndex: [Int: Int] = [:]
     }
 
     /// The nodes, with parents before children.
@@ -22,24 +22,24 @@ struct JSONPointerTree: Sendable {
     /// Builds the tree from each pointer's unescaped tokens and its zero-based index.
     init(_ pointers: [[String]: Int]) {
         var nodes = [PointerNode(parent: 0)]
-        var members: [[[UInt8]: Int]] = [[:]]
+        var childrenByKey: [[[UInt8]: Int]] = [[:]]
         for (tokens, number) in pointers {
             var nodeIndex = 0
             for token in tokens {
                 let name = Array(token.utf8)
-                if let known = members[nodeIndex][name] {
+                if let known = childrenByKey[nodeIndex][name] {
                     nodeIndex = known
                     continue
                 }
-                members[nodeIndex][name] = nodes.count
-                if let index = Self.index(token) { nodes[nodeIndex].elements[index] = nodes.count }
+                childrenByKey[nodeIndex][name] = nodes.count
+                if let index = Self.index(token) { nodes[nodeIndex].childrenByIndex[index] = nodes.count }
                 nodes.append(PointerNode(parent: nodeIndex))
-                members.append([:])
+                childrenByKey.append([:])
                 nodeIndex = nodes.count - 1
             }
-            nodes[nodeIndex].pointer = number
+            nodes[nodeIndex].pointerIndex = number
         }
-        for (nodeIndex, names) in members.enumerated() { nodes[nodeIndex].members = ByteStringTable(names) }
+        for (nodeIndex, names) in childrenByKey.enumerated() { nodes[nodeIndex].childrenByKey = ByteStringTable(names) }
         self.nodes = nodes
         self.count = pointers.count
     }

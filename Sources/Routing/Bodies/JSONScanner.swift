@@ -19,7 +19,7 @@ struct JSONScanner {
     }
 
     /// The maximum nesting depth, which keeps recursion well within a thread's stack.
-    static let depthMax = 128
+    static let maxDepth = 128
 
     /// Bytes between two checks of the budget; a single string may go beyond it.
     private static let bytesPerBudgetCheck = 4_096
@@ -33,14 +33,14 @@ struct JSONScanner {
     /// The results, by pointer index.
     private var results: [LookupResult]
     /// How often each node of the tree was reached.
-    private var visits: [UInt8]
+    private var visitCounts: [UInt8]
 
     private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: MatchBudget) {
         self.bytes = bytes
         self.tree = tree
         self.budget = budget
         self.results = [LookupResult](repeating: .missing, count: tree.count)
-        self.visits = [UInt8](repeating: 0, count: tree.nodes.count)
+        self.visitCounts = [UInt8](repeating: 0, count: tree.nodes.count)
     }
 
     /// Looks up every pointer, in index order.
@@ -52,7 +52,7 @@ struct JSONScanner {
         within budget: MatchBudget
     ) -> [LookupResult] {
         var scanner = JSONScanner(bytes, tree, budget)
-        let isValue = scanner.value(at: 0, depth: 0)
+        let isValue = scanner.parseValue(at: 0, depth: 0)
         scanner.skipSpace()
         guard isValue, scanner.position == bytes.count else { return Array(repeating: .ambiguous, count: tree.count) }
         scanner.markDuplicatesAmbiguous()
@@ -61,28 +61,28 @@ struct JSONScanner {
 
     /// Marks results at or below a duplicated key as ambiguous.
     private mutating func markDuplicatesAmbiguous() {
-        guard self.visits.contains(where: { $0 > 1 }) else { return }
+        guard self.visitCounts.contains(where: { $0 > 1 }) else { return }
         for (nodeIndex, node) in self.tree.nodes.enumerated() {
-            self.visits[nodeIndex] = max(self.visits[nodeIndex], self.visits[node.parent] > 1 ? 2 : 0)
-            if self.visits[nodeIndex] > 1, node.pointer >= 0 { self.results[node.pointer] = .ambiguous }
+            self.visitCounts[nodeIndex] = max(self.visitCounts[nodeIndex], self.visitCounts[node.parent] > 1 ? 2 : 0)
+            if self.visitCounts[nodeIndex] > 1, node.pointerIndex >= 0 { self.results[node.pointerIndex] = .ambiguous }
         }
     }
 
     /// Counts a visit to a tree node and returns its index, or -1 for a value outside the tree.
     private mutating func visit(_ nodeIndex: Int?) -> Int {
         guard let nodeIndex else { return -1 }
-        self.visits[nodeIndex] = min(2, self.visits[nodeIndex] + 1)
+        self.visitCounts[nodeIndex] = min(2, self.visitCounts[nodeIndex] + 1)
         return nodeIndex
     }
 
     /// The next byte, or 0 at the end of the input.
     ///
     /// NUL is never valid outside strings.
-    private var next: UInt8 { self.position < self.bytes.count ? self.bytes[self.position] : 0 }
+    private var nextByte: UInt8 { self.position < self.bytes.count ? self.bytes[self.position] : 0 }
 
     private mutating func skipSpace() {
         while true {
-            switch self.next {
+            switch self.nextByte {
             case 0x20, 0x09, 0x0A, 0x0D: self.position += 1
             default: return
             }
@@ -90,7 +90,7 @@ struct JSONScanner {
     }
 
     private mutating func consume(_ byte: UInt8) -> Bool {
-        guard self.next == byte else { return false }
+        guard self.nextByte == byte else { return false }
         self.position += 1
         return true
     }
@@ -98,24 +98,24 @@ struct JSONScanner {
     /// Parses a value and its leading whitespace.
     ///
     /// Returns false if it is invalid. `nodeIndex` is -1 outside the tree.
-    private mutating func value(at nodeIndex: Int, depth: Int) -> Bool {
-        guard depth <= Self.depthMax, self.chargeBudget() else { return false }
+    private mutating func parseValue(at nodeIndex: Int, depth: Int) -> Bool {
+        guard depth <= Self.maxDepth, self.chargeBudget() else { return false }
         self.skipSpace()
         let start = self.position
-        let pointer = nodeIndex < 0 ? -1 : self.tree.nodes[nodeIndex].pointer
-        switch self.next {
+        let pointer = nodeIndex < 0 ? -1 : self.tree.nodes[nodeIndex].pointerIndex
+        switch self.nextByte {
         case UInt8(ascii: "{"):
             if pointer >= 0 { self.results[pointer] = .container }
-            return self.object(at: nodeIndex, depth: depth)
+            return self.parseObject(at: nodeIndex, depth: depth)
         case UInt8(ascii: "["):
             if pointer >= 0 { self.results[pointer] = .container }
-            return self.array(at: nodeIndex, depth: depth)
+            return self.parseArray(at: nodeIndex, depth: depth)
         case UInt8(ascii: "\""):
-            guard let text = self.string(keeping: pointer >= 0) else { return false }
+            guard let text = self.parseString(keeping: pointer >= 0) else { return false }
             if pointer >= 0 { self.results[pointer] = .string(text.withBytes { Array($0) }) }
             return true
         default:
-            guard self.literal() || self.number() else { return false }
+            guard self.parseLiteral() || self.parseNumber() else { return false }
             if pointer >= 0 {
                 let text = UnsafeRawBufferPointer(rebasing: self.bytes[start..<self.position])
                 self.results[pointer] = .literal(text)
@@ -134,39 +134,41 @@ struct JSONScanner {
         return self.budget.allows(steps: count)
     }
 
-    private mutating func object(at nodeIndex: Int, depth: Int) -> Bool {
+    private mutating func parseObject(at nodeIndex: Int, depth: Int) -> Bool {
         self.position += 1
         self.skipSpace()
         if self.consume(UInt8(ascii: "}")) { return true }
-        let members = nodeIndex < 0 ? nil : self.tree.nodes[nodeIndex].members
+        let members = nodeIndex < 0 ? nil : self.tree.nodes[nodeIndex].childrenByKey
         repeat {
             self.skipSpace()
-            guard self.next == UInt8(ascii: "\""), let name = self.string(keeping: members != nil) else { return false }
+            guard self.nextByte == UInt8(ascii: "\""), let name = self.parseString(keeping: members != nil) else {
+                return false
+            }
             self.skipSpace()
             guard self.consume(UInt8(ascii: ":")) else { return false }
             let member = self.visit(members.flatMap { members in name.withBytes { members.value(of: $0) } })
-            guard self.value(at: member, depth: depth + 1) else { return false }
+            guard self.parseValue(at: member, depth: depth + 1) else { return false }
             self.skipSpace()
         } while self.consume(UInt8(ascii: ","))
         return self.consume(UInt8(ascii: "}"))
     }
 
-    private mutating func array(at nodeIndex: Int, depth: Int) -> Bool {
+    private mutating func parseArray(at nodeIndex: Int, depth: Int) -> Bool {
         self.position += 1
         self.skipSpace()
         if self.consume(UInt8(ascii: "]")) { return true }
-        let elements = nodeIndex < 0 ? [:] : self.tree.nodes[nodeIndex].elements
+        let elements = nodeIndex < 0 ? [:] : self.tree.nodes[nodeIndex].childrenByIndex
         var index = 0
         repeat {
             let element = self.visit(elements.isEmpty ? nil : elements[index])
-            guard self.value(at: element, depth: depth + 1) else { return false }
+            guard self.parseValue(at: element, depth: depth + 1) else { return false }
             index += 1
             self.skipSpace()
         } while self.consume(UInt8(ascii: ","))
         return self.consume(UInt8(ascii: "]"))
     }
 
-    private mutating func literal() -> Bool {
+    private mutating func parseLiteral() -> Bool {
         for word in ["true", "false", "null"] as [StaticString] {
             let text = UnsafeRawBufferPointer(word)
             if self.bytes[self.position...].starts(with: text) {
@@ -178,22 +180,22 @@ struct JSONScanner {
     }
 
     /// Parses `[-] int [frac] [exp]`.
-    private mutating func number() -> Bool {
+    private mutating func parseNumber() -> Bool {
         _ = self.consume(UInt8(ascii: "-"))
-        let startsWithZero = self.next == UInt8(ascii: "0")
-        let whole = self.digits()
+        let startsWithZero = self.nextByte == UInt8(ascii: "0")
+        let whole = self.skipDigits()
         guard whole == 1 || (whole > 1 && !startsWithZero) else { return false }
-        if self.consume(UInt8(ascii: ".")), self.digits() == 0 { return false }
+        if self.consume(UInt8(ascii: ".")), self.skipDigits() == 0 { return false }
         if self.consume(UInt8(ascii: "e")) || self.consume(UInt8(ascii: "E")) {
             if !self.consume(UInt8(ascii: "+")) { _ = self.consume(UInt8(ascii: "-")) }
-            return self.digits() > 0
+            return self.skipDigits() > 0
         }
         return true
     }
 
-    private mutating func digits() -> Int {
+    private mutating func skipDigits() -> Int {
         let start = self.position
-        while (0x30...0x39).contains(self.next) { self.position += 1 }
+        while (0x30...0x39).contains(self.nextByte) { self.position += 1 }
         return self.position - start
     }
 
@@ -210,7 +212,7 @@ struct JSONScanner {
     }
 
     /// Parses a string; nil if it is invalid.
-    private mutating func string(keeping: Bool) -> ScannedString? {
+    private mutating func parseString(keeping: Bool) -> ScannedString? {
         self.position += 1
         let start = self.position
         var text: [UInt8] = []
@@ -228,7 +230,7 @@ struct JSONScanner {
                 return ScannedString(raw: raw, unescaped: hasEscapes ? text : nil)
             case UInt8(ascii: "\\"):
                 let end = self.position - 1
-                guard let scalar = self.escape() else { return nil }
+                guard let scalar = self.parseEscape() else { return nil }
                 if keeping {
                     text += self.bytes[rest..<end]
                     text += scalar.utf8
@@ -244,8 +246,8 @@ struct JSONScanner {
     }
 
     /// Parses the escape sequence after a backslash.
-    private mutating func escape() -> Unicode.Scalar? {
-        let byte = self.next
+    private mutating func parseEscape() -> Unicode.Scalar? {
+        let byte = self.nextByte
         self.position += 1
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): return Unicode.Scalar(byte)
@@ -254,7 +256,7 @@ struct JSONScanner {
         case UInt8(ascii: "n"): return "\n"
         case UInt8(ascii: "r"): return "\r"
         case UInt8(ascii: "t"): return "\t"
-        case UInt8(ascii: "u"): return self.unicodeEscape()
+        case UInt8(ascii: "u"): return self.parseUnicodeEscape()
         default: return nil
         }
     }
@@ -262,16 +264,16 @@ struct JSONScanner {
     /// Parses four hex digits or a surrogate pair.
     ///
     /// A lone surrogate is invalid.
-    private mutating func unicodeEscape() -> Unicode.Scalar? {
-        guard let unit = self.hexadecimal() else { return nil }
+    private mutating func parseUnicodeEscape() -> Unicode.Scalar? {
+        guard let unit = self.parseHexCodeUnit() else { return nil }
         guard (0xD800..<0xDC00).contains(unit) else { return Unicode.Scalar(unit) }
-        guard self.consume(UInt8(ascii: "\\")), self.consume(UInt8(ascii: "u")), let low = self.hexadecimal(),
+        guard self.consume(UInt8(ascii: "\\")), self.consume(UInt8(ascii: "u")), let low = self.parseHexCodeUnit(),
             (0xDC00..<0xE000).contains(low)
         else { return nil }
         return Unicode.Scalar(0x10000 + (unit - 0xD800) << 10 + (low - 0xDC00))
     }
 
-    private mutating func hexadecimal() -> UInt32? {
+    private mutating func parseHexCodeUnit() -> UInt32? {
         let digits = self.bytes.dropFirst(self.position).prefix(4)
         guard digits.count == 4 else { return nil }
         var value: UInt32 = 0

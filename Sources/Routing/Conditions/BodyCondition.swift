@@ -27,7 +27,7 @@ final class BodyCondition: Sendable {
     }
 
     /// The maximum size of a matching body, in bytes.
-    let limit: Int
+    let maxBodySize: Int
     private let source: Source
     private let matcher: ValueMatcher
 
@@ -35,11 +35,11 @@ final class BodyCondition: Sendable {
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ body: Route.Body, _ attributes: inout RequestAttributeRegistry) throws {
-        self.limit = body.limit
+        self.maxBodySize = body.limit
         self.source =
             switch body.selector {
-            case .json(let pointer): .json(attributes.pointer(pointer))
-            case .form(let name): .form(attributes.formField(name))
+            case .json(let pointer): .json(attributes.registerJSONPointer(pointer))
+            case .form(let name): .form(attributes.registerFormField(name))
             case .whole: .whole
             }
         self.matcher =
@@ -61,11 +61,13 @@ final class BodyCondition: Sendable {
             return .fails
         case .unread:
             // Skip reading the body if Content-Length already exceeds the limit.
-            if case .length(let length) = request.parser.request.framing, length > UInt64(self.limit) { return .fails }
+            if case .length(let length) = request.parser.request.framing, length > UInt64(self.maxBodySize) {
+                return .fails
+            }
             if case .form = self.source, !request.attributeCache.isForm(request) { return .fails }
             return .needsBody
         case .whole(let body):
-            guard body.count <= self.limit else { return .fails }
+            guard body.count <= self.maxBodySize else { return .fails }
             if case .form = self.source, !request.attributeCache.isForm(request) { return .fails }
             return self.matches(body, request) ? .matches : .fails
         }
@@ -85,7 +87,7 @@ final class BodyCondition: Sendable {
             case .found(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
             }
         case .json(let pointer):
-            switch request.attributeCache.value(pointer, in: body, budget) {
+            switch request.attributeCache.jsonValue(pointer, in: body, budget) {
             case .ambiguous: return false
             case .missing: return self.matchesMissingValue
             case .string(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }

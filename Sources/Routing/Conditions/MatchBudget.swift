@@ -8,7 +8,7 @@ package final class MatchBudget {
     /// The CPU time limit in nanoseconds.
     ///
     /// A step in progress may overrun it by a few milliseconds.
-    static let timeMax: Int64 = 20_000_000
+    static let maxTime: Int64 = 20_000_000
     /// The steps between clock checks (tens of microseconds), since each check is a system call.
     private static let stepsPerClockCheck = 16_384
     /// The steps charged for one regex match, which in rare cases takes half a millisecond.
@@ -16,11 +16,11 @@ package final class MatchBudget {
     /// The steps charged per starting offset of a short search.
     ///
     /// The short searches between two clock checks then take no longer than the widest window of a long search.
-    private static let stepsPerStartOffset = stepsPerClockCheck / WindowedRegexSearch.windowMax
+    private static let stepsPerStartOffset = stepsPerClockCheck / WindowedRegexSearch.maxWindow
 
     private var steps = 0
     private var startTime: Int64?
-    private var usedBefore: Int64 = 0
+    private var previouslyUsedNanoseconds: Int64 = 0
     /// How often the clock was read, for tests.
     private(set) var clockCheckCount = 0
     /// Whether the budget is used up, so that no further matching is attempted.
@@ -34,18 +34,20 @@ package final class MatchBudget {
     package init() {}
 
     /// Resets the budget for a request that has already consumed `used` nanoseconds.
-    package func reset(used: Int64 = 0) {
+    package func reset(usedNanoseconds: Int64 = 0) {
         self.steps = 0
         self.startTime = nil
-        self.usedBefore = used
-        self.isExhausted = used > Self.timeMax
+        self.previouslyUsedNanoseconds = usedNanoseconds
+        self.isExhausted = usedNanoseconds > Self.maxTime
         self.isHeadMatchAborted = false
     }
 
     /// The CPU nanoseconds used so far.
     ///
     /// Work before the first clock check is not measured.
-    package var used: Int64 { self.usedBefore + (self.startTime.map { Self.cpuTime() - $0 } ?? 0) }
+    package var usedNanoseconds: Int64 {
+        self.previouslyUsedNanoseconds + (self.startTime.map { Self.cpuTime() - $0 } ?? 0)
+    }
 
     /// Charges one regex match and returns whether it may run.
     func allowsMatch() -> Bool { self.allows(steps: Self.stepsPerMatch) }
@@ -74,7 +76,7 @@ package final class MatchBudget {
         self.steps = 0
         self.clockCheckCount += 1
         if self.startTime == nil { self.startTime = Self.cpuTime() }
-        if self.used > Self.timeMax { self.isExhausted = true }
+        if self.usedNanoseconds > Self.maxTime { self.isExhausted = true }
     }
 
     /// This thread's CPU time in nanoseconds, which is independent of machine load.

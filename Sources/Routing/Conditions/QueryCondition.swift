@@ -20,7 +20,7 @@ struct QueryCondition: Sendable {
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ condition: Route.NamedValue, _ attributes: inout RequestAttributeRegistry) throws {
-        self.attributeIndices = Self.spellings(condition.name).map { attributes.parameter($0) }
+        self.attributeIndices = Self.spellings(condition.name).map { attributes.registerParameter($0) }
         self.matcher =
             switch condition.value {
             case .exact(let text): .exact(Self.spellings(text))

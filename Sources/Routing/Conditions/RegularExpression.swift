@@ -10,9 +10,9 @@ package final class RegularExpression: @unchecked Sendable {
     ///
     /// PCRE2's default of 10 million takes about 0.1 s, too long for an event loop.
     private static let matchLimit: UInt32 = 50_000
-    private static let aborted = Atomic<Int>(0)
+    private static let abortedMatches = Atomic<Int>(0)
     /// The number of matches aborted as too expensive since the process started.
-    package static var abortedMatchCount: Int { aborted.load(ordering: .relaxed) }
+    package static var abortedMatchCount: Int { abortedMatches.load(ordering: .relaxed) }
 
     private let isUnanchored: Bool
     /// See ``RegexLiteralPrefix``.
@@ -83,15 +83,15 @@ package final class RegularExpression: @unchecked Sendable {
             let subject = UnsafeBufferPointer(start: start, count: value.count)
             return self.isUnanchored ? self.matchesAnywhere(subject, budget) : self.matchesWhole(subject, budget)
         }
-        if result == nil { Self.aborted.add(1, ordering: .relaxed) }
+        if result == nil { Self.abortedMatches.add(1, ordering: .relaxed) }
         return result
     }
 
     /// Whether the whole value matches.
     private func matchesWhole(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
-        guard budget.allowsMatch(), let data = pcre2_match_data_create_8(1, nil) else { return nil }
-        defer { pcre2_match_data_free_8(data) }
-        return switch Self.match(self.code, subject, from: 0, data, self.context) {
+        guard budget.allowsMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
+        defer { pcre2_match_data_free_8(matchData) }
+        return switch Self.match(self.code, subject, from: 0, matchData, self.context) {
         case 0...: true
         case PCRE2_ERROR_NOMATCH: false
         // A limit was exceeded, or the value is invalid UTF-8 in UTF-8 mode.
@@ -101,18 +101,18 @@ package final class RegularExpression: @unchecked Sendable {
 
     /// Whether any part of the value matches.
     private func matchesAnywhere(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
-        if subject.count < WindowedRegexSearch.windowMax {
+        if subject.count < WindowedRegexSearch.maxWindow {
             guard budget.allowsSearch(from: subject.count + 1) else { return nil }
             if let isFound = budget.shortSearch.matchesAnywhere(self.code, in: subject) { return isFound }
         }
-        guard budget.allowsMatch(), let data = pcre2_match_data_create_8(1, nil) else { return nil }
-        defer { pcre2_match_data_free_8(data) }
+        guard budget.allowsMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
+        defer { pcre2_match_data_free_8(matchData) }
         guard let context = pcre2_match_context_copy_8(self.context) else { return nil }
         defer { pcre2_match_context_free_8(context) }
         var search = WindowedRegexSearch(
             code: self.code,
             context: context,
-            data: data,
+            matchData: matchData,
             subject: subject,
             budget: budget
         )
@@ -123,14 +123,14 @@ package final class RegularExpression: @unchecked Sendable {
     /// The ranges of the whole match and of each capture group; an empty array if there is no match.
     ///
     /// Unmatched groups get empty ranges.
-    func groups(_ value: [UInt8]) -> [Range<Int>] {
-        guard let data = pcre2_match_data_create_from_pattern_8(self.code, nil) else { return [] }
-        defer { pcre2_match_data_free_8(data) }
+    func captureRanges(_ value: [UInt8]) -> [Range<Int>] {
+        guard let matchData = pcre2_match_data_create_from_pattern_8(self.code, nil) else { return [] }
+        defer { pcre2_match_data_free_8(matchData) }
         return value.withUnsafeBufferPointer { subject in
-            guard Self.match(self.code, subject, from: 0, data, self.context) > 0,
-                let offsets = pcre2_get_ovector_pointer_8(data)
+            guard Self.match(self.code, subject, from: 0, matchData, self.context) > 0,
+                let offsets = pcre2_get_ovector_pointer_8(matchData)
             else { return [] }
-            return (0..<Int(pcre2_get_ovector_count_8(data))).map { group in
+            return (0..<Int(pcre2_get_ovector_count_8(matchData))).map { group in
                 let (start, end) = (offsets[2 * group], offsets[2 * group + 1])
                 // Unmatched groups are PCRE2_UNSET, which Swift reads as -1. With \K, the end may precede the start.
                 return start >= 0 && start <= end && end <= value.count ? start..<end : 0..<0
@@ -143,13 +143,13 @@ package final class RegularExpression: @unchecked Sendable {
         _ code: OpaquePointer,
         _ subject: UnsafeBufferPointer<UInt8>,
         from start: Int,
-        _ data: OpaquePointer,
+        _ matchData: OpaquePointer,
         _ context: OpaquePointer
     ) -> CInt {
-        let result = pcre2_match_8(code, subject.baseAddress, subject.count, start, 0, data, context)
+        let result = pcre2_match_8(code, subject.baseAddress, subject.count, start, 0, matchData, context)
         guard result == PCRE2_ERROR_JIT_STACKLIMIT else { return result }
         // The JIT stack overflowed on a long value. Retry with the interpreter, which uses the heap.
-        return pcre2_match_8(code, subject.baseAddress, subject.count, start, UInt32(PCRE2_NO_JIT), data, context)
+        return pcre2_match_8(code, subject.baseAddress, subject.count, start, UInt32(PCRE2_NO_JIT), matchData, context)
     }
 
     private static func message(_ code: CInt) -> String {
@@ -164,7 +164,7 @@ extension RegularExpression {
         /// Compiled regexes, keyed by pattern.
         var regexes: [[UInt8]: RegularExpression] = [:]
         /// The cache size at which unused regexes are evicted.
-        var countMax = 0
+        var maxCount = 0
     }
 
     private static let cache = Mutex(Cache())
@@ -172,16 +172,16 @@ extension RegularExpression {
     /// Returns the cached whole-value regex for a pattern, compiling it if necessary.
     ///
     /// A reload rebuilds all routes, and recompiling would dominate its time.
-    static func shared(_ pattern: String) throws -> RegularExpression {
+    static func cached(_ pattern: String) throws -> RegularExpression {
         let key = Array(pattern.utf8)
         if let regex = self.cache.withLock({ $0.regexes[key] }) { return regex }
         let regex = try RegularExpression(pattern)
         self.cache.withLock { cache in
-            if cache.regexes.count >= cache.countMax {
+            if cache.regexes.count >= cache.maxCount {
                 for key in Array(cache.regexes.keys) where isKnownUniquelyReferenced(&cache.regexes[key]) {
                     cache.regexes[key] = nil
                 }
-                cache.countMax = 2 * cache.regexes.count + 16
+                cache.maxCount = 2 * cache.regexes.count + 16
             }
             cache.regexes[key] = regex
         }

@@ -4,26 +4,26 @@ import CPCRE2
 ///
 /// Confined to one event loop, whose regexes all reuse its memory.
 final class ShortRegexSearch {
-    private let data: OpaquePointer?
+    private let matchData: OpaquePointer?
     private let context: OpaquePointer?
 
     init() {
-        self.data = pcre2_match_data_create_8(1, nil)
+        self.matchData = pcre2_match_data_create_8(1, nil)
         self.context = pcre2_match_context_create_8(nil)
         guard let context = self.context else { return }
-        pcre2_set_match_limit_8(context, WindowedRegexSearch.stepsPerOffsetMin)
-        pcre2_set_depth_limit_8(context, WindowedRegexSearch.stepsPerOffsetMin)
+        pcre2_set_match_limit_8(context, WindowedRegexSearch.minStepsPerOffset)
+        pcre2_set_depth_limit_8(context, WindowedRegexSearch.minStepsPerOffset)
     }
 
     deinit {
-        pcre2_match_data_free_8(self.data)
+        pcre2_match_data_free_8(self.matchData)
         pcre2_match_context_free_8(self.context)
     }
 
     /// Whether any part of a value matches; nil if the step limit is exceeded.
     func matchesAnywhere(_ code: OpaquePointer, in subject: UnsafeBufferPointer<UInt8>) -> Bool? {
-        guard self.data != nil, self.context != nil else { return nil }
-        let result = pcre2_match_8(code, subject.baseAddress, subject.count, 0, 0, self.data, self.context)
+        guard self.matchData != nil, self.context != nil else { return nil }
+        let result = pcre2_match_8(code, subject.baseAddress, subject.count, 0, 0, self.matchData, self.context)
         return switch result {
         case 0...: true
         case PCRE2_ERROR_NOMATCH: false

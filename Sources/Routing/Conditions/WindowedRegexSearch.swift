@@ -9,14 +9,14 @@ struct WindowedRegexSearch {
     /// The step limit for a whole window, which takes a few milliseconds.
     private static let windowSteps = 1 << 20
     /// The widest window, with which the search begins.
-    static let windowMax = 4096
+    static let maxWindow = 4096
     /// The step limit per offset in the widest window.
-    static let stepsPerOffsetMin = UInt32(windowSteps / windowMax)
+    static let minStepsPerOffset = UInt32(windowSteps / maxWindow)
 
     let code: OpaquePointer
     /// The PCRE2 match context of this search.
     let context: OpaquePointer
-    let data: OpaquePointer
+    let matchData: OpaquePointer
     let subject: UnsafeBufferPointer<UInt8>
     let budget: MatchBudget
     /// Whether the search stopped before trying every offset.
@@ -25,13 +25,13 @@ struct WindowedRegexSearch {
     init(
         code: OpaquePointer,
         context: OpaquePointer,
-        data: OpaquePointer,
+        matchData: OpaquePointer,
         subject: UnsafeBufferPointer<UInt8>,
         budget: MatchBudget
     ) {
         self.code = code
         self.context = context
-        self.data = data
+        self.matchData = matchData
         self.subject = subject
         self.budget = budget
     }
@@ -39,7 +39,7 @@ struct WindowedRegexSearch {
     /// Whether any part of the value matches.
     mutating func run() -> Bool {
         self.budget.checkClock()
-        var (start, width) = (0, Self.windowMax)
+        var (start, width) = (0, Self.maxWindow)
         while start <= self.subject.count {
             // The last window ends where the value does.
             let last = min(start + width - 1, self.subject.count)
@@ -47,13 +47,13 @@ struct WindowedRegexSearch {
             pcre2_set_offset_limit_8(self.context, last)
             pcre2_set_match_limit_8(self.context, limit)
             pcre2_set_depth_limit_8(self.context, limit)
-            let result = RegularExpression.match(self.code, self.subject, from: start, self.data, self.context)
+            let result = RegularExpression.match(self.code, self.subject, from: start, self.matchData, self.context)
             switch result {
             case 0...:
                 return true
             case PCRE2_ERROR_NOMATCH:
                 start = last + 1
-                width = min(2 * width, Self.windowMax)
+                width = min(2 * width, Self.maxWindow)
             case PCRE2_ERROR_MATCHLIMIT, PCRE2_ERROR_DEPTHLIMIT, PCRE2_ERROR_HEAPLIMIT:
                 if width == 1 {
                     self.wasAborted = true

@@ -8,7 +8,7 @@ import Synchronization
 /// Blocks, so it must not be used on an event loop.
 package final class ErrorPageCache: Sendable {
     /// The maximum page size, enough for embedded images.
-    static let sizeMax = 1 << 20
+    static let maxSize = 1 << 20
 
     private let pages = Mutex<[String: ErrorPageTemplate]>([:])
 
@@ -28,11 +28,11 @@ package final class ErrorPageCache: Sendable {
     {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, maxSize: self.sizeMax, isRegular: true).bytes
+            bytes = try FileContents(path: path, maxSize: self.maxSize, isRegular: true).bytes
         } catch {
             throw ErrorPageLoadError("\(path): cannot be read: \(error.text)")
         }
-        guard bytes.count <= self.sizeMax else {
+        guard bytes.count <= self.maxSize else {
             throw ErrorPageLoadError("\(path): is larger than 1 MiB; reduce the size of the error page")
         }
         guard let text = String(validating: bytes, as: UTF8.self) else {

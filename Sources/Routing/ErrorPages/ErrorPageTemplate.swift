@@ -125,9 +125,9 @@ package struct CapturedVariable {
     let value: Template.Variable
     /// The value's bytes; nil when the request does not have it.
     let bytes: [UInt8]?
-    let kind: EscapingContext.Kind
+    let kind: EscapingContext.ValueEncoding
 
-    package init(value: Template.Variable, bytes: [UInt8]?, kind: EscapingContext.Kind) {
+    package init(value: Template.Variable, bytes: [UInt8]?, kind: EscapingContext.ValueEncoding) {
         self.value = value
         self.bytes = bytes
         self.kind = kind

@@ -28,7 +28,7 @@ package final class ClientConnectionCounts: Sendable {
     /// The maximum number of clients stored per remote node.
     ///
     /// Nodes report fewer than this.
-    private static let remoteClientsMax = 1 << 16
+    private static let maxRemoteClients = 1 << 16
 
     /// A separately locked subset of the clients, to reduce contention between event loops.
     private final class Shard: Sendable {
@@ -37,7 +37,7 @@ package final class ClientConnectionCounts: Sendable {
 
     private let shards = (0..<(1 << ClientConnectionCounts.shardBits)).map { _ in Shard() }
     /// How many nodes share the limits, this one included.
-    private let nodes = Atomic(1)
+    private let nodeCount = Atomic(1)
     /// The latest report for each client, by node.
     private let remoteReports = Mutex<[String: [UInt64: Report]]>([:])
 
@@ -49,8 +49,8 @@ package final class ClientConnectionCounts: Sendable {
 
     /// Counts one more connection of a client, unless it has reached the limit; returns whether it was counted.
     func acquire(_ key: UInt64, limit: Int) -> Bool {
-        let nodes = self.nodes.load(ordering: .relaxed)
-        return self.shard(of: key).clients.withLock { $0.acquire(key, limit: limit, nodes: nodes) }
+        let nodeCount = self.nodeCount.load(ordering: .relaxed)
+        return self.shard(of: key).clients.withLock { $0.acquire(key, limit: limit, nodeCount: nodeCount) }
     }
 
     /// Releases a counted connection.
@@ -61,9 +61,9 @@ package final class ClientConnectionCounts: Sendable {
     // MARK: Other nodes
 
     /// Sets the number of nodes that share the limits, including this one.
-    package func share(among nodes: Int) {
-        guard self.nodes.exchange(nodes, ordering: .relaxed) != nodes else { return }
-        for shard in self.shards { shard.clients.withLock { $0.reevaluate(nodes: nodes) } }
+    package func share(among nodeCount: Int) {
+        guard self.nodeCount.exchange(nodeCount, ordering: .relaxed) != nodeCount else { return }
+        for shard in self.shards { shard.clients.withLock { $0.reevaluate(nodeCount: nodeCount) } }
     }
 
     /// The counts to send to other nodes.
@@ -72,10 +72,10 @@ package final class ClientConnectionCounts: Sendable {
     ///
     /// Returns up to `most` clients, preferring those with the most connections.
     package func reports(atMost most: Int) -> [Report] {
-        let nodes = self.nodes.load(ordering: .relaxed)
-        guard nodes > 1 else { return [] }
+        let nodeCount = self.nodeCount.load(ordering: .relaxed)
+        guard nodeCount > 1 else { return [] }
         var reports: [Report] = []
-        for shard in self.shards { shard.clients.withLock { $0.report(&reports, nodes: nodes) } }
+        for shard in self.shards { shard.clients.withLock { $0.collectReports(&reports, nodeCount: nodeCount) } }
         guard reports.count > most else { return reports }
         reports.sort { $0.count > $1.count }
         // Sort by key to keep the order mostly stable between reports.
@@ -92,7 +92,7 @@ package final class ClientConnectionCounts: Sendable {
             var known = remoteReports.removeValue(forKey: node) ?? [:]
             for report in reports {
                 let (before, after) = (known[report.key], report.count > 0 ? report : nil)
-                guard before != after, before != nil || known.count < Self.remoteClientsMax else { continue }
+                guard before != after, before != nil || known.count < Self.maxRemoteClients else { continue }
                 known[report.key] = after
                 self.replace(before, by: after, of: report.key)
             }
@@ -110,8 +110,8 @@ package final class ClientConnectionCounts: Sendable {
     }
 
     private func replace(_ old: Report?, by new: Report?, of key: UInt64) {
-        let nodes = self.nodes.load(ordering: .relaxed)
-        self.shard(of: key).clients.withLock { $0.replace(old, by: new, of: key, nodes: nodes) }
+        let nodeCount = self.nodeCount.load(ordering: .relaxed)
+        self.shard(of: key).clients.withLock { $0.replace(old, by: new, of: key, nodeCount: nodeCount) }
     }
 }
 

@@ -4,7 +4,7 @@ struct ClientCountShard: Sendable {
         /// The client's connections on this node.
         var localCount: UInt32 = 0
         /// The number of nodes that have requested `localCount`.
-        var requesters: UInt32 = 0
+        var requesterCount: UInt32 = 0
         /// The client's connections on other nodes, as last reported.
         var remoteCount = 0
         /// The limit applied to the client's latest connection.
@@ -16,13 +16,13 @@ struct ClientCountShard: Sendable {
         var isRemovable: Bool { self.localCount == 0 && self.remoteCount == 0 && !self.isReported }
 
         /// Whether the client has reached half of this node's share of the limit.
-        func reachesReportThreshold(_ nodes: Int) -> Bool {
-            nodes > 1 && Int(self.localCount) * 2 * nodes >= Int(self.limit)
+        func reachesReportThreshold(_ nodeCount: Int) -> Bool {
+            nodeCount > 1 && Int(self.localCount) * 2 * nodeCount >= Int(self.limit)
         }
 
         /// Whether the client must be reported to other nodes.
-        func needsReport(_ nodes: Int) -> Bool {
-            self.localCount > 0 && (self.requesters > 0 || self.reachesReportThreshold(nodes))
+        func needsReport(_ nodeCount: Int) -> Bool {
+            self.localCount > 0 && (self.requesterCount > 0 || self.reachesReportThreshold(nodeCount))
         }
 
         /// Counts a connection unless the limit is reached.
@@ -34,15 +34,15 @@ struct ClientCountShard: Sendable {
         }
 
         /// Marks the client as reported and returns true if it newly needs reporting.
-        mutating func startReportingIfNeeded(_ nodes: Int) -> Bool {
-            guard !self.isReported, self.needsReport(nodes) else { return false }
+        mutating func startReportingIfNeeded(_ nodeCount: Int) -> Bool {
+            guard !self.isReported, self.needsReport(nodeCount) else { return false }
             self.isReported = true
             return true
         }
     }
 
     /// An empty table with a larger capacity than this frees its memory.
-    private static let retainedCapacityMax = 1_024
+    private static let maxRetainedCapacity = 1_024
 
     private var clients: [UInt64: Client] = [:]
     /// The keys of clients being reported, possibly including stale ones.
@@ -51,9 +51,9 @@ struct ClientCountShard: Sendable {
     var count: Int { self.clients.count }
 
     /// Counts a connection unless the client has reached the limit, which `nodes` nodes share.
-    mutating func acquire(_ key: UInt64, limit: Int, nodes: Int) -> Bool {
+    mutating func acquire(_ key: UInt64, limit: Int, nodeCount: Int) -> Bool {
         guard self.clients[key, default: Client()].acquire(limit: limit) else { return false }
-        if nodes > 1 { self.scheduleReport(key, nodes) }
+        if nodeCount > 1 { self.scheduleReport(key, nodeCount) }
         return true
     }
 
@@ -63,43 +63,43 @@ struct ClientCountShard: Sendable {
             return
         }
         self.clients.values[index].localCount -= 1
-        self.removeIfGone(index)
+        self.removeIfUnused(index)
     }
 
-    private mutating func removeIfGone(_ index: Dictionary<UInt64, Client>.Index) {
+    private mutating func removeIfUnused(_ index: Dictionary<UInt64, Client>.Index) {
         guard self.clients.values[index].isRemovable else { return }
         self.clients.remove(at: index)
-        if self.clients.isEmpty, self.clients.capacity > Self.retainedCapacityMax { self.clients = [:] }
+        if self.clients.isEmpty, self.clients.capacity > Self.maxRetainedCapacity { self.clients = [:] }
     }
 
-    private mutating func scheduleReport(_ key: UInt64, _ nodes: Int) {
+    private mutating func scheduleReport(_ key: UInt64, _ nodeCount: Int) {
         guard let index = self.clients.index(forKey: key) else { return }
-        if self.clients.values[index].startReportingIfNeeded(nodes) { self.reportedKeys.append(key) }
+        if self.clients.values[index].startReportingIfNeeded(nodeCount) { self.reportedKeys.append(key) }
     }
 
     // MARK: Other nodes
 
     /// Finds the clients that need reporting after the node count changes.
-    mutating func reevaluate(nodes: Int) {
-        for key in Array(self.clients.keys) { self.scheduleReport(key, nodes) }
+    mutating func reevaluate(nodeCount: Int) {
+        for key in Array(self.clients.keys) { self.scheduleReport(key, nodeCount) }
     }
 
     /// Appends the current reports and drops clients that no longer need one.
-    mutating func report(_ reports: inout [ClientConnectionCounts.Report], nodes: Int) {
+    mutating func collectReports(_ reports: inout [ClientConnectionCounts.Report], nodeCount: Int) {
         guard !self.reportedKeys.isEmpty else { return }
         let keys = self.reportedKeys
         self.reportedKeys.removeAll(keepingCapacity: true)
         for key in keys {
             guard let index = self.clients.index(forKey: key) else { continue }
             let client = self.clients.values[index]
-            if client.needsReport(nodes) {
+            if client.needsReport(nodeCount) {
                 self.reportedKeys.append(key)
                 reports.append(
-                    .init(key: key, count: client.localCount, requestsCounts: client.reachesReportThreshold(nodes))
+                    .init(key: key, count: client.localCount, requestsCounts: client.reachesReportThreshold(nodeCount))
                 )
             } else {
                 self.clients.values[index].isReported = false
-                self.removeIfGone(index)
+                self.removeIfUnused(index)
             }
         }
     }
@@ -109,13 +109,13 @@ struct ClientCountShard: Sendable {
         _ old: ClientConnectionCounts.Report?,
         by new: ClientConnectionCounts.Report?,
         of key: UInt64,
-        nodes: Int
+        nodeCount: Int
     ) {
         var client = self.clients[key] ?? Client()
         client.remoteCount += Int(new?.count ?? 0) - Int(old?.count ?? 0)
-        if new?.requestsCounts == true { client.requesters += 1 }
-        if old?.requestsCounts == true { client.requesters -= 1 }
+        if new?.requestsCounts == true { client.requesterCount += 1 }
+        if old?.requestsCounts == true { client.requesterCount -= 1 }
         self.clients[key] = client.isRemovable ? nil : client
-        self.scheduleReport(key, nodes)
+        self.scheduleReport(key, nodeCount)
     }
 }

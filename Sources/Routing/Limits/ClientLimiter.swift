@@ -16,7 +16,7 @@ package enum LimitOutcome: Sendable {
 package final class ClientLimiter: Sendable {
     private let limit: Int
     let key: LimitKey
-    private let exempt: AddressSet
+    private let exemptAddresses: AddressSet
     /// Separates this limit's keys from others.
     ///
     /// It is equal on all nodes and independent of the limit's value, so counts survive a reload.
@@ -29,7 +29,7 @@ package final class ClientLimiter: Sendable {
     init(_ limit: ClientLimit, owner: String, counts: ClientConnectionCounts) {
         self.limit = limit.connections
         self.key = LimitKey(limit.key)
-        self.exempt = AddressSet(limit.except)
+        self.exemptAddresses = AddressSet(limit.except)
         self.seed = XXH64.hash("at a time \(owner)")
         self.counts = counts
     }
@@ -45,7 +45,7 @@ package final class ClientLimiter: Sendable {
     }
 
     private func admit(_ client: UInt64, of address: IPAddress?) -> LimitOutcome {
-        guard self.exempt.isEmpty || !self.exempt.contains(address) else { return .unlimited }
+        guard self.exemptAddresses.isEmpty || !self.exemptAddresses.contains(address) else { return .unlimited }
         let key = WeightedSplit.mix(client ^ self.seed)
         guard self.counts.acquire(key, limit: self.limit) else { return .rejected(.clientLimit) }
         return .counted(ClientConnectionSlot(key: key, in: self.counts))
@@ -54,20 +54,20 @@ package final class ClientLimiter: Sendable {
 
 /// The limits on each client of a listener with `protocol: tcp` or `udp`.
 package final class L4ClientLimits: Sendable {
-    private let rate: RateLimiter?
-    private let clients: ClientLimiter?
+    private let rateLimiter: RateLimiter?
+    private let clientLimiter: ClientLimiter?
 
     /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
     package init?(_ listener: Listener, factory: LimiterFactory) {
-        self.rate = factory.make(listener.rateLimit)
-        self.clients = factory.make(listener.clientLimit)
+        self.rateLimiter = factory.make(listener.rateLimit)
+        self.clientLimiter = factory.make(listener.clientLimit)
         let isHTTP = listener.streams == nil && listener.sessions == nil
-        if isHTTP || self.rate == nil && self.clients == nil { return nil }
+        if isHTTP || self.rateLimiter == nil && self.clientLimiter == nil { return nil }
     }
 
     /// Admits or rejects a new TCP connection or UDP session.
     package func admit(_ address: IPAddress?, now: UInt64) -> LimitOutcome {
-        if self.rate?.takeTokenOrDelay(for: address, now: now) != nil { return .rejected(.rateLimited) }
-        return self.clients?.admit(address) ?? .unlimited
+        if self.rateLimiter?.takeTokenOrDelay(for: address, now: now) != nil { return .rejected(.rateLimited) }
+        return self.clientLimiter?.admit(address) ?? .unlimited
     }
 }

@@ -20,7 +20,7 @@ package struct LimitKey: Sendable {
         var request = request
         request.client.address = request.client.address?.clientNetwork
         if case .template(let template) = self.source {
-            if let key = template.key(request, normalizesPath: true) { return key }
+            if let key = template.hashKey(request, normalizesPath: true) { return key }
             // A request must not escape the limit by making the map lookup too expensive.
             guard request.maps?.budget.isHeadMatchAborted == true else { return nil }
             return HashKeySource.clientKey(request.client.address)
@@ -53,7 +53,7 @@ extension RequestPath {
                 path = UnsafeRawBufferPointer(rebasing: memory[..<length])
             }
             let compared = UnsafeMutableRawBufferPointer(rebasing: memory[path.count...])
-            let length = self.write(path, into: compared)
+            let length = self.writeNormalized(path, into: compared)
             return body(length.map { UnsafeRawBufferPointer(rebasing: compared[..<$0]) } ?? path)
         }
     }

@@ -9,7 +9,7 @@ package final class RateLimiter: Sendable {
     /// The request attribute that selects a bucket, such as the client address.
     let key: LimitKey
     /// The clients exempt from this limit.
-    private let exempt: AddressSet
+    private let exemptAddresses: AddressSet
     /// Separates this limit's keys from others.
     ///
     /// It is equal on all nodes with the same limit, since tokens of a different limit are not comparable.
@@ -26,7 +26,7 @@ package final class RateLimiter: Sendable {
     init(_ limit: RateLimit, owner: String, table: TokenBucketTable) {
         self.bucket = TokenBucket(limit)
         self.key = LimitKey(limit.key)
-        self.exempt = AddressSet(limit.except)
+        self.exemptAddresses = AddressSet(limit.except)
         let period = limit.period.nanoseconds
         self.seed = XXH64.hash("\(owner) \(limit.requests) \(period) \(limit.burst)")
         self.preflightSeed = XXH64.hash("OPTIONS \(owner) \(limit.requests) \(period) \(limit.burst)")
@@ -49,7 +49,9 @@ package final class RateLimiter: Sendable {
         return self.table.take(from: self.bucket, key: key, now: now)
     }
 
-    private func isExempt(_ address: IPAddress?) -> Bool { !self.exempt.isEmpty && self.exempt.contains(address) }
+    private func isExempt(_ address: IPAddress?) -> Bool {
+        !self.exemptAddresses.isEmpty && self.exemptAddresses.contains(address)
+    }
 }
 
 /// Creates the rate limiters and client concurrency limiters of one listener.
@@ -79,21 +81,21 @@ package struct LimiterFactory: Sendable {
         let rate = self.make(rate, route: route).map(RequestLimit.rate)
         let clients = self.make(clients, route: route).map(RequestLimit.clients)
         // Bans come first because they count the other limits' rejections.
-        return (self.bans?.limits(bans, owner: self.owner(route)) ?? []) + [rate, clients].compactMap(\.self)
+        return (self.bans?.limits(bans, owner: self.ownerName(route)) ?? []) + [rate, clients].compactMap(\.self)
     }
 
     /// The rate limiter of the listener or the named route, if one is configured.
     package func make(_ limit: RateLimit?, route: String? = nil) -> RateLimiter? {
-        limit.map { RateLimiter($0, owner: self.owner(route), table: self.table) }
+        limit.map { RateLimiter($0, owner: self.ownerName(route), table: self.table) }
     }
 
     /// The concurrency limiter of the listener or the named route, if one is configured.
     package func make(_ limit: ClientLimit?, route: String? = nil) -> ClientLimiter? {
-        limit.map { ClientLimiter($0, owner: self.owner(route), counts: self.clients) }
+        limit.map { ClientLimiter($0, owner: self.ownerName(route), counts: self.clients) }
     }
 
     /// A unique owner name.
     ///
     /// Listener names cannot contain the space separator.
-    private func owner(_ route: String?) -> String { route.map { "\(self.listener) \($0)" } ?? self.listener }
+    private func ownerName(_ route: String?) -> String { route.map { "\(self.listener) \($0)" } ?? self.listener }
 }

@@ -13,7 +13,7 @@ struct TokenBucket: Sendable, Equatable {
     }
 
     /// The cap on `fillTime`: above any real configuration, and low enough that sums cannot overflow.
-    private static let fillTimeMax: UInt64 = 1 << 58
+    private static let maxFillTime: UInt64 = 1 << 58
 
     /// The time to refill one token.
     let interval: UInt64
@@ -23,7 +23,7 @@ struct TokenBucket: Sendable, Equatable {
     init(_ limit: RateLimit) {
         self.interval = max(1, limit.period.nanoseconds / UInt64(limit.requests))
         let (fillTime, overflow) = self.interval.multipliedReportingOverflow(by: UInt64(limit.burst))
-        self.fillTime = overflow ? Self.fillTimeMax : min(fillTime, Self.fillTimeMax)
+        self.fillTime = overflow ? Self.maxFillTime : min(fillTime, Self.maxFillTime)
     }
 
     /// Creates a bucket of `count` tokens that refills in one minute.

@@ -11,7 +11,7 @@ package final class TokenBucketTable: Sendable {
     /// The set associativity: the number of keys that fit in a cache line.
     private static let ways = 8
     /// The cap on the refill time that a member's report can cause: one week, in nanoseconds.
-    private static let refillTimeMax: UInt64 = 7 * 86_400 * 1_000_000_000
+    private static let maxRefillTime: UInt64 = 7 * 86_400 * 1_000_000_000
 
     private let sets: Int
     /// A secret mixed into the set index, so that clients cannot craft keys that evict others.
@@ -21,7 +21,7 @@ package final class TokenBucketTable: Sendable {
     /// The time at which each entry's bucket will be full.
     private nonisolated(unsafe) let fullAt: UnsafeMutablePointer<Atomic<UInt64>>
     /// Each entry's consumption not yet reported to other nodes, as refill time in nanoseconds.
-    private nonisolated(unsafe) let unreported: UnsafeMutablePointer<Atomic<UInt64>>
+    private nonisolated(unsafe) let unreportedUsage: UnsafeMutablePointer<Atomic<UInt64>>
     private let hasUnreported = Atomic<Bool>(false)
 
     /// Creates a table of `sets` × 8 buckets.
@@ -30,19 +30,19 @@ package final class TokenBucketTable: Sendable {
     package init(sets: Int = 16_384, salt: UInt64 = 0) {
         self.sets = sets
         self.salt = salt
-        self.keys = Self.zeros(sets * Self.ways)
-        self.fullAt = Self.zeros(sets * Self.ways)
-        self.unreported = Self.zeros(sets * Self.ways)
+        self.keys = Self.allocateZeroed(sets * Self.ways)
+        self.fullAt = Self.allocateZeroed(sets * Self.ways)
+        self.unreportedUsage = Self.allocateZeroed(sets * Self.ways)
     }
 
     deinit {
-        for column in [self.keys, self.fullAt, self.unreported] { free(UnsafeMutableRawPointer(column)) }
+        for column in [self.keys, self.fullAt, self.unreportedUsage] { free(UnsafeMutableRawPointer(column)) }
     }
 
     /// Allocates zeroed memory.
     ///
     /// Untouched pages cost nothing, so a node without rate limits uses none.
-    private static func zeros(_ count: Int) -> UnsafeMutablePointer<Atomic<UInt64>> {
+    private static func allocateZeroed(_ count: Int) -> UnsafeMutablePointer<Atomic<UInt64>> {
         guard let memory = calloc(count, MemoryLayout<UInt64>.stride) else {
             preconditionFailure("cannot allocate the rate limit table")
         }
@@ -57,7 +57,7 @@ package final class TokenBucketTable: Sendable {
     ///   - now: The monotonic time in nanoseconds.
     /// - Returns: Nil on success; otherwise the nanoseconds until the next token.
     func take(from bucket: TokenBucket, key: UInt64, now: UInt64) -> UInt64? {
-        let entry = self.entry(of: key, now: now)
+        let entry = self.entryIndex(of: key, now: now)
         var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
         while true {
             switch bucket.take(fullAt: seen, now: now) {
@@ -70,7 +70,7 @@ package final class TokenBucketTable: Sendable {
                     ordering: .relaxed
                 )
                 if isDone {
-                    (self.unreported + entry).pointee.wrappingAdd(bucket.interval, ordering: .relaxed)
+                    (self.unreportedUsage + entry).pointee.wrappingAdd(bucket.interval, ordering: .relaxed)
                     if !self.hasUnreported.load(ordering: .relaxed) {
                         self.hasUnreported.store(true, ordering: .relaxed)
                     }
@@ -85,11 +85,11 @@ package final class TokenBucketTable: Sendable {
 
     /// Deducts tokens consumed on another node, given as their refill time.
     package func charge(_ nanoseconds: UInt64, key: UInt64, now: UInt64) {
-        let entry = self.entry(of: key, now: now)
+        let entry = self.entryIndex(of: key, now: now)
         var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
         while true {
-            let end = now + Self.refillTimeMax
-            let next = min(min(max(seen, now), end) + min(nanoseconds, Self.refillTimeMax), end)
+            let end = now + Self.maxRefillTime
+            let next = min(min(max(seen, now), end) + min(nanoseconds, Self.maxRefillTime), end)
             let (isDone, current) = (self.fullAt + entry).pointee.weakCompareExchange(
                 expected: seen,
                 desired: next,
@@ -111,10 +111,10 @@ package final class TokenBucketTable: Sendable {
         // Sorted by ascending consumption.
         var chosen: [(entry: Int, taken: UInt64)] = []
         for entry in 0..<self.sets * Self.ways {
-            let taken = (self.unreported + entry).pointee.load(ordering: .relaxed)
+            let taken = (self.unreportedUsage + entry).pointee.load(ordering: .relaxed)
             guard taken > 0 else { continue }
             guard (self.fullAt + entry).pointee.load(ordering: .relaxed) > now else {
-                (self.unreported + entry).pointee.store(0, ordering: .relaxed)
+                (self.unreportedUsage + entry).pointee.store(0, ordering: .relaxed)
                 continue
             }
             if chosen.count == count {
@@ -125,7 +125,7 @@ package final class TokenBucketTable: Sendable {
             chosen.insert((entry, taken), at: chosen.firstIndex { $0.taken >= taken } ?? chosen.count)
         }
         return chosen.map { entry, _ in
-            let taken = (self.unreported + entry).pointee.exchange(0, ordering: .relaxed)
+            let taken = (self.unreportedUsage + entry).pointee.exchange(0, ordering: .relaxed)
             return ((self.keys + entry).pointee.load(ordering: .relaxed), taken)
         }
     }
@@ -133,13 +133,13 @@ package final class TokenBucketTable: Sendable {
     // MARK: Entries
 
     /// Finds or allocates the entry for a key.
-    private func entry(of key: UInt64, now: UInt64) -> Int {
+    private func entryIndex(of key: UInt64, now: UInt64) -> Int {
         let key = max(1, key)
         let first = Int(WeightedSplit.mix(key ^ self.salt) % UInt64(self.sets)) * Self.ways
         while true {
             for entry in first..<first + Self.ways
             where (self.keys + entry).pointee.load(ordering: .relaxed) == key { return entry }
-            let taken = self.soonestFull(from: first)
+            let taken = self.evictionCandidate(from: first)
             let owner = (self.keys + taken).pointee.load(ordering: .relaxed)
             let (isMine, _) = (self.keys + taken).pointee.compareExchange(
                 expected: owner,
@@ -148,15 +148,17 @@ package final class TokenBucketTable: Sendable {
             )
             guard isMine else { continue }
             // These are usually zero already, and concurrent requests with the same key may have written them.
-            let (fullAt, unreported) = (self.fullAt + taken, self.unreported + taken)
+            let (fullAt, unreportedUsage) = (self.fullAt + taken, self.unreportedUsage + taken)
             if fullAt.pointee.load(ordering: .relaxed) > now { fullAt.pointee.store(0, ordering: .relaxed) }
-            if unreported.pointee.load(ordering: .relaxed) > 0 { unreported.pointee.store(0, ordering: .relaxed) }
+            if unreportedUsage.pointee.load(ordering: .relaxed) > 0 {
+                unreportedUsage.pointee.store(0, ordering: .relaxed)
+            }
             return taken
         }
     }
 
     /// The entry in a set whose bucket will be full soonest.
-    private func soonestFull(from first: Int) -> Int {
+    private func evictionCandidate(from first: Int) -> Int {
         var (best, bestTime) = (first, UInt64.max)
         for entry in first..<first + Self.ways {
             let time = (self.fullAt + entry).pointee.load(ordering: .relaxed)

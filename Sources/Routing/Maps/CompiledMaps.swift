@@ -35,7 +35,7 @@ package struct CompiledMap: Sendable {
     }
 
     /// The regex captures in the request's key, if any.
-    fileprivate func groups(of found: LookupResult, in key: [UInt8], _ values: TemplateValues) -> RegexCaptures? {
+    fileprivate func captures(of found: LookupResult, in key: [UInt8], _ values: TemplateValues) -> RegexCaptures? {
         guard !found.groups.isEmpty else { return nil }
         var text = self.key.normalized(values.forMapKey)
         // The key can differ on re-expansion: a nested map yields its default once the budget is exhausted.
@@ -107,7 +107,7 @@ package final class MapEvaluator {
         switch found.value {
         case .text(let text): context.write(text, .reference, to: &output)
         case .template(let template):
-            template.write(values.with(map.groups(of: found, in: key, values)), for: context, to: &output)
+            template.write(values.with(map.captures(of: found, in: key, values)), for: context, to: &output)
         }
         return output.count > count
     }

@@ -70,14 +70,14 @@ struct MapIndex: Sendable {
             self.storage = .networks(networks)
         case .regex:
             var regexes: [(RegularExpression, Int)] = []
-            for entry in entries { regexes.append((try Self.expression(entry), number(of: entry.value))) }
+            for entry in entries { regexes.append((try Self.compileRegex(entry), number(of: entry.value))) }
             self.storage = .regexes(regexes)
         }
         self.values = values
         self.ignoresCase = ignoresCase
     }
 
-    private static func expression(_ entry: MapEntry) throws(MapError) -> RegularExpression {
+    private static func compileRegex(_ entry: MapEntry) throws(MapError) -> RegularExpression {
         do {
             return try RegularExpression(String(decoding: entry.key, as: UTF8.self), isUnanchored: true)
         } catch {
@@ -101,11 +101,11 @@ struct MapIndex: Sendable {
                 self.ignoresCase ? key.withLowercase { table.value(of: $0) } : table.value(of: key)
             )
         case .hosts(let exact, let wildcards):
-            return self.lookupResult(key.withLowercase { Self.host($0, exact, wildcards) })
+            return self.lookupResult(key.withLowercase { Self.lookUpHost($0, exact, wildcards) })
         case .networks(let networks):
             return self.lookupResult(IPAddress(text: key).flatMap { networks.value(of: $0) })
         case .prefixes(let table, let lengths):
-            let find = { (key: UnsafeRawBufferPointer) in Self.prefix(key, table, lengths, budget) }
+            let find = { (key: UnsafeRawBufferPointer) in Self.lookUpLongestPrefix(key, table, lengths, budget) }
             let value = self.ignoresCase ? key.withLowercase(find) : find(key)
             return budget.isExhausted ? .overBudget : self.lookupResult(value)
         case .regexes(let regexes):
@@ -115,7 +115,7 @@ struct MapIndex: Sendable {
                 guard case .template(let template) = self.values[value], template.usesCaptures else {
                     return self.lookupResult(value)
                 }
-                return .value(self.values[value], groups: regex.groups(Array(key)))
+                return .value(self.values[value], groups: regex.captureRanges(Array(key)))
             }
             return .none
         }
@@ -125,7 +125,11 @@ struct MapIndex: Sendable {
         value.map { .value(self.values[$0], groups: []) } ?? .none
     }
 
-    private static func host(_ name: UnsafeRawBufferPointer, _ exact: ByteStringTable, _ wildcards: ByteStringTable)
+    private static func lookUpHost(
+        _ name: UnsafeRawBufferPointer,
+        _ exact: ByteStringTable,
+        _ wildcards: ByteStringTable
+    )
         -> Int?
     {
         let dot = UInt8(ascii: ".")
@@ -140,7 +144,7 @@ struct MapIndex: Sendable {
         return nil
     }
 
-    private static func prefix(
+    private static func lookUpLongestPrefix(
         _ key: UnsafeRawBufferPointer,
         _ table: ByteStringTable,
         _ lengths: [Int],
@@ -165,7 +169,7 @@ private struct HashableBytes: Hashable {
 struct NetworkTable: Sendable {
     private var values: [IPNetwork: Int] = [:]
     /// The distinct prefix lengths in IPv6 form, longest first.
-    private var prefixes: [Int] = []
+    private var prefixLengths: [Int] = []
 
     /// Adds an entry.
     ///
@@ -186,13 +190,13 @@ struct NetworkTable: Sendable {
     /// Prepares for lookups.
     ///
     /// Call after adding all entries.
-    mutating func finish() { self.prefixes = Set(self.values.keys.map(\.prefix)).sorted(by: >) }
+    mutating func finish() { self.prefixLengths = Set(self.values.keys.map(\.prefix)).sorted(by: >) }
 
     /// The value of the most specific network that contains the address, if any.
     func value(of address: IPAddress) -> Int? {
         // IPv6 networks never contain an IPv4 address.
         let first = address.isIPv4 ? 96 : 0
-        for prefix in self.prefixes where prefix >= first {
+        for prefix in self.prefixLengths where prefix >= first {
             if let value = self.values[IPNetwork(address, prefix: prefix - first)] { return value }
         }
         return nil

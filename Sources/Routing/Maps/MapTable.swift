@@ -5,13 +5,13 @@ import Synchronization
 /// One table of a map, defined inline or in a file that can be reloaded at any time.
 package final class MapTable: Sendable {
     /// The maximum file size, enough for a few million entries.
-    static let sizeMax = 64 << 20
+    static let maxSize = 64 << 20
 
     private let kind: ValueMap.Kind
     private let ignoresCase: Bool
     private let index: Mutex<MapIndex>
     /// How often the entries were replaced.
-    private let changes = Atomic<Int>(0)
+    private let reloadCount = Atomic<Int>(0)
     /// The file path; nil for inline entries.
     package let path: String?
 
@@ -37,7 +37,7 @@ package final class MapTable: Sendable {
     /// Whether lookups try regexes sequentially.
     var isExpensive: Bool { self.kind == .regex }
     /// A counter that changes whenever the entries may have changed.
-    var version: Int { self.changes.load(ordering: .acquiring) }
+    var version: Int { self.reloadCount.load(ordering: .acquiring) }
 
     /// The most recently loaded entries.
     var currentIndex: MapIndex { self.index.withLock { $0 } }
@@ -49,7 +49,7 @@ package final class MapTable: Sendable {
         guard let path = self.path else { return }
         let new = try Self.read(MapFile(path: path, kind: self.kind, ignoresCase: self.ignoresCase))
         self.index.withLock { $0 = new }
-        self.changes.add(1, ordering: .releasing)
+        self.reloadCount.add(1, ordering: .releasing)
     }
 
     /// Validates a map file and returns its problems, if any.
@@ -75,12 +75,12 @@ package final class MapTable: Sendable {
         let path = file.path
         let content: FileContents
         do throws(FileReadError) {
-            content = try FileContents(path: path, maxSize: self.sizeMax, isRegular: true)
+            content = try FileContents(path: path, maxSize: self.maxSize, isRegular: true)
         } catch {
             throw MapError("\(path): cannot be read: \(error.text)")
         }
-        guard content.bytes.count <= self.sizeMax else {
-            throw MapError("\(path): is larger than \(self.sizeMax >> 20) MiB; split it into several map files")
+        guard content.bytes.count <= self.maxSize else {
+            throw MapError("\(path): is larger than \(self.maxSize >> 20) MiB; split it into several map files")
         }
         do throws(MapError) {
             let entries = try MapFileParser.entries(of: content.bytes)
@@ -120,7 +120,7 @@ enum MapFileParser {
         }
         guard entry.value.contains(UInt8(ascii: "$")) else { return }
         let template = Template(String(decoding: entry.value, as: UTF8.self))
-        if let map = template.maps.first {
+        if let map = template.mapNames.first {
             throw MapError("references the map \(map); only inline values may reference maps", in: entry)
         }
     }

@@ -41,7 +41,7 @@ extension HashKeySource {
         case .clientAddress:
             return Self.clientKey(request.client.address)
         case .header(let header):
-            return header.withFirst(in: request) { $0.map { XXH64.hash($0) } }
+            return header.withFirstValue(in: request) { $0.map { XXH64.hash($0) } }
         case .cookie(let name):
             let value = name.withUnsafeBytes {
                 RequestValues.cookie($0, parser: request.parser, bytes: request.bytes)
@@ -50,7 +50,7 @@ extension HashKeySource {
         case .path:
             return XXH64.hash(request.parser.request.path.slice(of: request.bytes))
         case .template(let template):
-            return template.key(request)
+            return template.hashKey(request)
         }
     }
 

@@ -35,7 +35,8 @@ package struct QueryPairs {
     }
 
     /// Calls `body` with the first decoded value of the decoded `name`, or with nil.
-    package func withFirst<Result>(_ name: some Sequence<UInt8>, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result
+    package func withFirstValue<Result>(_ name: some Sequence<UInt8>, _ body: (UnsafeRawBufferPointer?) -> Result)
+        -> Result
     {
         var pairs = self
         while let pair = pairs.next() {

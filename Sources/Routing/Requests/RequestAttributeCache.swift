@@ -27,7 +27,7 @@ final class RequestAttributeCache {
     private var cookies: [UnsafeRawBufferPointer?] = []
     private var parameters: [[Parameter]] = []
     private var formFields: [FormScanner.LookupResult] = []
-    private var values: [JSONScanner.LookupResult] = []
+    private var jsonValues: [JSONScanner.LookupResult] = []
     private var isForm: Bool?
 
     init(_ attributes: RequestAttributeIndex) {
@@ -54,13 +54,13 @@ final class RequestAttributeCache {
         return self.formFields[attributeIndex]
     }
 
-    func value(_ attributeIndex: Int, in body: UnsafeRawBufferPointer, _ budget: MatchBudget)
+    func jsonValue(_ attributeIndex: Int, in body: UnsafeRawBufferPointer, _ budget: MatchBudget)
         -> JSONScanner.LookupResult
     {
-        if self.values.isEmpty {
-            self.values = JSONScanner.values(at: self.attributes.pointers, in: body, within: budget)
+        if self.jsonValues.isEmpty {
+            self.jsonValues = JSONScanner.values(at: self.attributes.pointers, in: body, within: budget)
         }
-        return self.values[attributeIndex]
+        return self.jsonValues[attributeIndex]
     }
 
     /// Whether the request's Content-Type is a URL-encoded form, ignoring parameters.

@@ -7,17 +7,19 @@ struct RequestAttributeRegistry {
     fileprivate private(set) var formFields: [[UInt8]: Int] = [:]
     fileprivate private(set) var pointers: [[String]: Int] = [:]
 
-    mutating func cookie(_ name: String) -> Int { Self.number(of: Array(name.utf8), in: &self.cookies) }
+    mutating func registerCookie(_ name: String) -> Int { Self.assignIndex(of: Array(name.utf8), in: &self.cookies) }
 
     /// The index of a query parameter, by decoded name.
-    mutating func parameter(_ name: [UInt8]) -> Int { Self.number(of: name, in: &self.parameters) }
+    mutating func registerParameter(_ name: [UInt8]) -> Int { Self.assignIndex(of: name, in: &self.parameters) }
 
-    mutating func formField(_ name: String) -> Int { Self.number(of: Array(name.utf8), in: &self.formFields) }
+    mutating func registerFormField(_ name: String) -> Int {
+        Self.assignIndex(of: Array(name.utf8), in: &self.formFields)
+    }
 
     /// The index of a JSON pointer.
-    mutating func pointer(_ tokens: [String]) -> Int { Self.number(of: tokens, in: &self.pointers) }
+    mutating func registerJSONPointer(_ tokens: [String]) -> Int { Self.assignIndex(of: tokens, in: &self.pointers) }
 
-    private static func number<Name: Hashable>(of name: Name, in names: inout [Name: Int]) -> Int {
+    private static func assignIndex<Name: Hashable>(of name: Name, in names: inout [Name: Int]) -> Int {
         let number = names[name] ?? names.count
         names[name] = number
         return number

@@ -15,7 +15,8 @@ package struct RequestHeaderLookup: Sendable {
     }
 
     /// Calls `body` with the header's first value, or with nil if it is absent.
-    package func withFirst<Result>(in request: RequestView, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result {
+    package func withFirstValue<Result>(in request: RequestView, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result
+    {
         var result: Result?
         _ = self.contains(in: request) { value in
             result = body(value)
@@ -26,8 +27,8 @@ package struct RequestHeaderLookup: Sendable {
 
     /// Whether any value of the header satisfies `predicate`.
     func contains(in request: RequestView, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool {
-        if let proven = request.identityHeaders,
-            let isFound = self.name.withUnsafeBytes({ proven.contains($0, where: predicate) })
+        if let identityHeaders = request.identityHeaders,
+            let isFound = self.name.withUnsafeBytes({ identityHeaders.contains($0, where: predicate) })
         {
             return isFound
         }

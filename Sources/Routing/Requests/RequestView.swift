@@ -19,7 +19,7 @@ package struct RequestView {
     /// The client's certificate identity; nil without TLS.
     package unowned(unsafe) let identity: (any ClientIdentity)?
     /// The trusted proxies, if one of them sent the request.
-    package let proxies: AddressSet?
+    package let trustedProxies: AddressSet?
     /// The configured maps, if any.
     package unowned(unsafe) let maps: MapEvaluator?
     /// The identity headers; nil if the listener has none.
@@ -31,7 +31,7 @@ package struct RequestView {
         _ bytes: UnsafeRawBufferPointer,
         client: RequestClient = RequestClient(),
         identity: (any ClientIdentity)? = nil,
-        proxies: AddressSet? = nil,
+        trustedProxies: AddressSet? = nil,
         maps: MapEvaluator? = nil,
         identityHeaders: IdentityHeaders? = nil
     ) {
@@ -39,7 +39,7 @@ package struct RequestView {
         self.bytes = bytes
         self.client = client
         self.identity = identity
-        self.proxies = proxies
+        self.trustedProxies = trustedProxies
         self.maps = maps
         self.identityHeaders = identityHeaders
     }
@@ -48,7 +48,7 @@ package struct RequestView {
     ///
     /// A trusted proxy may report one that differs from Host.
     package var requestedHost: UnsafeRawBufferPointer {
-        self.proxies.flatMap { ForwardedClientResolver.host(self.parser, in: self.bytes, trusted: $0) }
+        self.trustedProxies.flatMap { ForwardedClientResolver.host(self.parser, in: self.bytes, trusted: $0) }
             ?? self.parser.request.authority.slice(of: self.bytes)
     }
 

@@ -41,22 +41,22 @@ final class CompiledRoute: @unchecked Sendable {
     /// This prevents a redirect loop for clients that already use the target scheme.
     let skippedWhenSecureIs: Bool?
     /// The client address condition; nil matches every client.
-    @Boxed private(set) var client: ClientCondition?
+    @Boxed private(set) var clientCondition: ClientCondition?
     let path: PathMatcher
     /// The method names; empty matches all.
     let methods: [[UInt8]]
-    let values: [ValueCondition]
-    let query: [QueryCondition]
+    let valueConditions: [ValueCondition]
+    let queryConditions: [QueryCondition]
     /// The templated pool name, if any.
     ///
     /// The route matches only if that pool exists.
-    @Boxed private(set) var pool: DynamicPoolSelector?
+    @Boxed private(set) var poolSelector: DynamicPoolSelector?
     /// The identity headers whose values are only known after the route is chosen.
     let identityHeaderNames: HeaderNameSet
     /// The body condition, if any.
     ///
     /// It is evaluated last.
-    @Boxed private(set) var body: BodyCondition?
+    @Boxed private(set) var bodyCondition: BodyCondition?
 
     /// Compiles a route and registers the request attributes that it reads.
     init(_ route: Route, at location: RouteLocation, target: RouteTarget, attributes: inout RequestAttributeRegistry)
@@ -65,27 +65,27 @@ final class CompiledRoute: @unchecked Sendable {
         self.target = target
         self.location = location
         self.skippedWhenSecureIs = route.schemeOnlyRedirect.map { $0 == "https" }
-        self.body = try route.match.body.map { try BodyCondition($0, &attributes) }
-        self.client = route.match.client.map { ClientCondition($0) }
+        self.bodyCondition = try route.match.body.map { try BodyCondition($0, &attributes) }
+        self.clientCondition = route.match.client.map { ClientCondition($0) }
         self.path =
             switch route.match.path {
             case nil: .any
             case .exact(let path): .exact(RequestPath.normalized(path))
             case .prefix(let prefix): .prefix(RequestPath.normalizedPrefix(prefix))
-            case .regex(let pattern): .regex(try .shared(pattern))
+            case .regex(let pattern): .regex(try .cached(pattern))
             }
         self.methods = route.match.methods.map { Array($0.utf8) }
-        self.values =
+        self.valueConditions =
             try route.match.headers.map { try Self.condition(.header(RequestHeaderLookup($0.name)), $0.value) }
-            + route.match.cookies.map { try Self.condition(.cookie(attributes.cookie($0.name)), $0.value) }
+            + route.match.cookies.map { try Self.condition(.cookie(attributes.registerCookie($0.name)), $0.value) }
             + route.match.maps.compactMap { condition in
                 try CompiledTemplate("${map:\(condition.name)}", for: .text)
                     .map { try Self.condition(.map($0), condition.value) }
             }
-        self.pool =
+        self.poolSelector =
             if case .named(let text, let pools) = route.target { DynamicPoolSelector(text, pools: pools) } else { nil }
         self.identityHeaderNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
-        self.query = try route.match.query.map { try QueryCondition($0, &attributes) }
+        self.queryConditions = try route.match.query.map { try QueryCondition($0, &attributes) }
     }
 
     private static func condition(_ location: ValueCondition.Source, _ value: Route.Value) throws -> ValueCondition {
@@ -93,7 +93,7 @@ final class CompiledRoute: @unchecked Sendable {
             switch value {
             case .exact(let text): .exact(Array(text.utf8))
             case .prefix(let text): .prefix(Array(text.utf8))
-            case .regex(let pattern): .regex(try .shared(pattern))
+            case .regex(let pattern): .regex(try .cached(pattern))
             case .present(let wanted): .present(wanted)
             }
         return ValueCondition(source: location, matcher: matcher)
@@ -101,12 +101,14 @@ final class CompiledRoute: @unchecked Sendable {
 
     /// Whether all conditions except host and body match.
     func matches(_ request: RouteMatchContext) -> Bool {
-        self.matchesPath(request) && self.matchesRest(request)
+        self.matchesPath(request) && self.matchesRemainingConditions(request)
     }
 
     /// Checks the body condition after all others have matched; nil if it fails.
-    func find(_ request: RouteMatchContext) -> RouteMatchResult? {
-        guard let condition = self.body else { return RouteMatchResult(target: self.target, location: self.location) }
+    func matchBody(_ request: RouteMatchContext) -> RouteMatchResult? {
+        guard let condition = self.bodyCondition else {
+            return RouteMatchResult(target: self.target, location: self.location)
+        }
         switch condition.evaluate(request) {
         case .matches: return RouteMatchResult(target: self.target, location: self.location)
         case .fails: return nil
@@ -115,19 +117,20 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     /// Whether the conditions other than host, path and body hold.
-    private func matchesRest(_ request: RouteMatchContext) -> Bool {
-        if let client = self.client, !client.matches(request.client.address) { return false }
+    private func matchesRemainingConditions(_ request: RouteMatchContext) -> Bool {
+        if let client = self.clientCondition, !client.matches(request.client.address) { return false }
         if !self.methods.isEmpty {
             let method = request.parser.request.methodName.slice(of: request.bytes)
             guard self.methods.contains(where: { $0.isEqual(to: method) }) else { return false }
         }
-        return self.values.allSatisfy { $0.matches(request) } && self.query.allSatisfy { $0.matches(request) }
+        return self.valueConditions.allSatisfy { $0.matches(request) }
+            && self.queryConditions.allSatisfy { $0.matches(request) }
             && self.canResolvePool(for: request.view)
     }
 
     /// Whether the templated pool name resolves now, or might after authentication.
     private func canResolvePool(for request: RequestView) -> Bool {
-        guard let pool = self.pool, pool.index(for: request) == nil else { return true }
+        guard let pool = self.poolSelector, pool.index(for: request) == nil else { return true }
         return request.identityHeaders?.isRead(for: self.identityHeaderNames) { _ = pool.index(for: request) } == true
     }
 

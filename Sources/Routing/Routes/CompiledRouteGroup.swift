@@ -6,7 +6,7 @@ package final class CompiledRouteGroup: Sendable {
     /// The routes as configured.
     package let routes: [Route]
     /// All routes by host and path.
-    let table: RouteIndex
+    let routeIndex: RouteIndex
     /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
     let actions: [RouteActions]
     /// The cookies, query parameters and body fields that the routes read.
@@ -32,7 +32,7 @@ package final class CompiledRouteGroup: Sendable {
             let (route, location) = (
                 routes[index].strippingPathOverrideHeaders, RouteLocation(group: group, index: index)
             )
-            if let pool = route.plainPool {
+            if let pool = route.forwardOnlyPoolIndex {
                 return try CompiledRoute(route, at: location, target: .pool(pool), attributes: &attributes)
             }
             actions.append(RouteActions(route, at: location, limiters: limiters, prepared: try prepared.prepare(route)))
@@ -42,19 +42,19 @@ package final class CompiledRouteGroup: Sendable {
         (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributeIndex(attributes))
         self.modifiesResponses =
             actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.cors != nil }
-        self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
+        self.bodyLimit = compiled.compactMap { $0.bodyCondition?.maxBodySize }.max() ?? 0
         let hostLists = routes.filter { $0.dependsOnPath }.map(\.match.hosts)
         var routesByPattern: [[Int]] = []
         self.dependsOnPath = !hostLists.isEmpty
         self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatterns(hostLists, routes: &routesByPattern)
         let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skippedWhenSecureIs == nil
         self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
-        self.table = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
+        self.routeIndex = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
     }
 
     /// Whether a route for this host depends on the path.
     func dependsOnPath(forHost host: UnsafeRawBufferPointer) -> Bool {
-        self.pathDependentHosts?.narrowest(for: host) != HostPatterns.anyHost
+        self.pathDependentHosts?.mostSpecificPattern(for: host) != HostPatterns.anyHost
     }
 
     /// The first route that matches a request with the normalized `path`.
@@ -62,9 +62,9 @@ package final class CompiledRouteGroup: Sendable {
         -> RouteMatchResult
     {
         guard !self.routes.isEmpty else { return RouteMatchResult(target: .none) }
-        let pattern = self.table.pattern(for: request.parser.request.host.slice(of: request.bytes))
+        let pattern = self.routeIndex.pattern(for: request.parser.request.host.slice(of: request.bytes))
         let routed = RouteMatchContext(request, path: path, body: body, budget: budget, attributes: self.attributes)
-        return self.table.find(routed, under: pattern)
+        return self.routeIndex.find(routed, under: pattern)
     }
 }
 

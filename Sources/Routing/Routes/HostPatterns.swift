@@ -8,10 +8,10 @@ struct HostPatterns: Sendable {
     /// The pattern of routes without a host condition.
     static let anyHost = 0
     /// The maximum length of a pattern's name, in bytes.
-    private static let nameMax = 253
+    private static let maxName = 253
 
     /// For each pattern, the next wider one that has routes, if any.
-    private let wider: [Int?]
+    private let widerPatterns: [Int?]
     /// Pattern indices by exact host name.
     private let exact: ByteStringTable
     /// Pattern indices by the suffix after `*.`.
@@ -36,17 +36,18 @@ struct HostPatterns: Sendable {
                 }
             }
         }
-        var wider = [Int?](repeating: nil, count: routes.count)
+        var widerPatterns = [Int?](repeating: nil, count: routes.count)
         var exact: [[UInt8]: Int] = [:]
         var wildcards: [[UInt8]: Int] = [:]
         for (host, pattern) in patterns {
-            wider[pattern] = Self.wildcard(above: host, patterns) ?? (routes[Self.anyHost].isEmpty ? nil : Self.anyHost)
+            widerPatterns[pattern] =
+                Self.wildcard(above: host, patterns) ?? (routes[Self.anyHost].isEmpty ? nil : Self.anyHost)
             switch host {
             case .exact(let name): exact[Array(name.utf8)] = pattern
             case .wildcard(let suffix): wildcards[Array(suffix.utf8)] = pattern
             }
         }
-        self.wider = wider
+        self.widerPatterns = widerPatterns
         self.exact = ByteStringTable(exact)
         self.wildcards = ByteStringTable(wildcards)
     }
@@ -70,12 +71,12 @@ struct HostPatterns: Sendable {
         var next: Int? = pattern
         while let pattern = next {
             body(pattern)
-            next = self.wider[pattern]
+            next = self.widerPatterns[pattern]
         }
     }
 
     /// The most specific pattern for a host: exact, then wildcard, then `anyHost`.
-    func narrowest(for host: UnsafeRawBufferPointer) -> Int {
+    func mostSpecificPattern(for host: UnsafeRawBufferPointer) -> Int {
         if host.isEmpty || self.exact.isEmpty && self.wildcards.isEmpty { return Self.anyHost }
         return withUnsafeTemporaryAllocation(byteCount: host.count, alignment: 1) { name in
             for (index, byte) in host.enumerated() { name[index] = byte.lowercase }
@@ -86,7 +87,7 @@ struct HostPatterns: Sendable {
             guard !self.wildcards.isEmpty else { return Self.anyHost }
             // Patterns are never longer (RFC 1035 section 2.3.4), but backends may match the suffix of an overlong
             // host.
-            for index in max(1, end - Self.nameMax - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".") {
+            for index in max(1, end - Self.maxName - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".") {
                 let suffix = UnsafeRawBufferPointer(rebasing: lower[(index + 1)...])
                 if let pattern = self.wildcards.value(of: suffix) { return pattern }
             }

@@ -55,7 +55,7 @@ extension Route {
     private var forwardsMapValues: Bool {
         let headers = (self.requestHeaders.set + self.requestHeaders.add).map(\.value)
         let texts = headers + [self.rewrite.host].compactMap(\.self) + (self.rewrite.query?.templates ?? [])
-        return texts.contains { !Template($0).maps.isEmpty }
+        return texts.contains { !Template($0).mapNames.isEmpty }
     }
 }
 
@@ -67,7 +67,7 @@ extension Pool.HashKey {
         case .clientIP, .header, .cookie: return false
         case .template(let text):
             let template = Template(text)
-            return !template.maps.isEmpty
+            return !template.mapNames.isEmpty
                 || template.parts.contains { if case .value(.path, _) = $0 { true } else { false } }
         }
     }

@@ -9,17 +9,17 @@ struct PathTable: Sendable {
         /// The lists by prefix, without the trailing slash.
         let prefixes: ByteStringTable
         /// The highest number of slashes in a prefix; -1 if there are no prefixes.
-        let depthMax: Int
+        let maxDepth: Int
 
-        init(exact: ByteStringTable, prefixes: ByteStringTable, depthMax: Int) {
+        init(exact: ByteStringTable, prefixes: ByteStringTable, maxDepth: Int) {
             self.exact = exact
             self.prefixes = prefixes
-            self.depthMax = depthMax
+            self.maxDepth = maxDepth
         }
     }
 
     /// With up to this many routes, a linear scan is faster than hashing.
-    private static let linearScanMax = 8
+    private static let maxLinearScan = 8
     /// The maximum number of path segments to index.
     ///
     /// Routes with deeper prefixes are tried sequentially.
@@ -30,11 +30,11 @@ struct PathTable: Sendable {
     /// The path index; nil if all routes are in `unindexedList`.
     let paths: Paths?
     /// The maximum number of lists that one path can select.
-    var listMax: Int { 1 + (self.paths.map { $0.depthMax + 2 } ?? 0) }
+    var maxList: Int { 1 + (self.paths.map { $0.maxDepth + 2 } ?? 0) }
 
     /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.
     init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout RouteIndexLists) {
-        guard indices.count > Self.linearScanMax else {
+        guard indices.count > Self.maxLinearScan else {
             self.unindexedList = lists.add(indices)
             self.paths = nil
             return
@@ -42,7 +42,7 @@ struct PathTable: Sendable {
         var unindexedList: [Int] = []
         var exact: [[UInt8]: [Int]] = [:]
         var prefixes: [[UInt8]: [Int]] = [:]
-        var depthMax = -1
+        var maxDepth = -1
         for index in indices {
             switch routes[index].path {
             case .any, .regex: unindexedList.append(index)
@@ -54,14 +54,14 @@ struct PathTable: Sendable {
                     continue
                 }
                 prefixes[prefix, default: []].append(index)
-                depthMax = max(depthMax, depth)
+                maxDepth = max(maxDepth, depth)
             }
         }
         self.unindexedList = lists.add(unindexedList)
         self.paths = Paths(
             exact: ByteStringTable(exact.mapValues { lists.add($0) }),
             prefixes: ByteStringTable(prefixes.mapValues { lists.add($0) }),
-            depthMax: depthMax
+            maxDepth: maxDepth
         )
     }
 }

@@ -6,13 +6,13 @@ struct RouteIndex: Sendable {
     private let routes: [CompiledRoute]
     private let hosts: HostPatterns
     /// The path table of each host pattern.
-    private let tables: [PathTable]
+    private let pathTables: [PathTable]
     /// For each host pattern, the maximum number of lists that a path can select, including wider patterns.
-    private let listMax: [Int]
-    private let lists: RouteIndexLists
+    private let maxList: [Int]
+    private let routeLists: RouteIndexLists
 
     /// The number of entries: one per route and host, and one per route without a host.
-    var count: Int { self.lists.count }
+    var count: Int { self.routeLists.count }
 
     /// Builds the index.
     ///
@@ -20,32 +20,32 @@ struct RouteIndex: Sendable {
     init(_ routes: [CompiledRoute], hosts: [[Route.Host]]) {
         var indices: [[Int]] = []
         let patterns = HostPatterns(hosts, routes: &indices)
-        var lists = RouteIndexLists()
-        let tables = indices.map { PathTable($0, of: routes, &lists) }
-        self.listMax = tables.indices.map { pattern in
+        var routeLists = RouteIndexLists()
+        let pathTables = indices.map { PathTable($0, of: routes, &routeLists) }
+        self.maxList = pathTables.indices.map { pattern in
             var count = 0
-            patterns.forEach(from: pattern) { count += tables[$0].listMax }
+            patterns.forEach(from: pattern) { count += pathTables[$0].maxList }
             return count
         }
         self.routes = routes
         self.hosts = patterns
-        self.tables = tables
-        self.lists = lists
+        self.pathTables = pathTables
+        self.routeLists = routeLists
     }
 
     /// The most specific pattern for a host, to pass to ``find(_:under:)``.
-    func pattern(for host: UnsafeRawBufferPointer) -> Int { self.hosts.narrowest(for: host) }
+    func pattern(for host: UnsafeRawBufferPointer) -> Int { self.hosts.mostSpecificPattern(for: host) }
 
     /// The first matching route of a host pattern or any wider one.
     func find(_ request: RouteMatchContext, under pattern: Int) -> RouteMatchResult {
-        withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.listMax[pattern]) {
+        withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.maxList[pattern]) {
             memory in
             var walk = RouteIndexLists.MergeIterator(in: memory)
-            self.addLists(for: request.path, under: pattern, to: &walk)
-            while let index = walk.next(of: self.lists) {
+            self.addCandidateLists(for: request.path, under: pattern, to: &walk)
+            while let index = walk.next(of: self.routeLists) {
                 let route = self.routes[index]
                 guard route.skippedWhenSecureIs != request.client.isSecure, route.matches(request) else { continue }
-                if let found = route.find(request) { return found }
+                if let found = route.matchBody(request) { return found }
             }
             return RouteMatchResult(target: .none)
         }
@@ -54,32 +54,32 @@ struct RouteIndex: Sendable {
     /// Adds every candidate list for a path.
     ///
     /// Each prefix is hashed once for all patterns.
-    private func addLists(
+    private func addCandidateLists(
         for path: UnsafeRawBufferPointer,
         under pattern: Int,
         to walk: inout RouteIndexLists.MergeIterator
     ) {
-        var (hasExact, depthMax) = (false, -1)
+        var (hasExact, maxDepth) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in
-            walk.add(self.tables[pattern].unindexedList, of: self.lists)
-            guard let paths = self.tables[pattern].paths else { return }
+            walk.add(self.pathTables[pattern].unindexedList, of: self.routeLists)
+            guard let paths = self.pathTables[pattern].paths else { return }
             hasExact = hasExact || !paths.exact.isEmpty
-            depthMax = max(depthMax, paths.depthMax)
+            maxDepth = max(maxDepth, paths.maxDepth)
         }
         func add(_ key: ByteStringTable.Key, _ table: (PathTable.Paths) -> ByteStringTable) {
             self.hosts.forEach(from: pattern) { pattern in
-                guard let list = self.tables[pattern].paths.flatMap({ table($0).value(of: key) }) else { return }
-                walk.add(list, of: self.lists)
+                guard let list = self.pathTables[pattern].paths.flatMap({ table($0).value(of: key) }) else { return }
+                walk.add(list, of: self.routeLists)
             }
         }
         if hasExact { add(ByteStringTable.Key(path)) { $0.exact } }
-        guard depthMax >= 0, path.first == UInt8(ascii: "/") else { return }
+        guard maxDepth >= 0, path.first == UInt8(ascii: "/") else { return }
         var depth = 0
         // The prefix `/` is the empty key, found at the first slash.
         for end in 0...path.count where end == path.count || path[end] == UInt8(ascii: "/") {
             add(ByteStringTable.Key(UnsafeRawBufferPointer(rebasing: path[..<end]))) { $0.prefixes }
             depth += 1
-            if depth > depthMax { break }
+            if depth > maxDepth { break }
         }
     }
 }

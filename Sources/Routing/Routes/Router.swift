@@ -12,7 +12,7 @@ package final class Router: Sendable {
     /// For each host bucket (see `RouteGroup`), the indices of its groups in match order.
     ///
     /// Empty if no routes were added at run time.
-    private let buckets: [[Int]]
+    private let groupIndicesByBucket: [[Int]]
     /// Whether any route changes response headers.
     package let modifiesResponses: Bool
     /// Whether any decision depends on the path, in which case dot segments are resolved first.
@@ -22,8 +22,10 @@ package final class Router: Sendable {
     /// The maximum number of body bytes that any route reads.
     package let bodyLimit: Int
 
-    package init(groups: [CompiledRouteGroup], buckets: [[Int]] = [], hasPathKeyedLimit: Bool) {
-        (self.groups, self.buckets, self.hasPathKeyedLimit) = (groups, buckets, hasPathKeyedLimit)
+    package init(groups: [CompiledRouteGroup], groupIndicesByBucket: [[Int]] = [], hasPathKeyedLimit: Bool) {
+        (self.groups, self.groupIndicesByBucket, self.hasPathKeyedLimit) = (
+            groups, groupIndicesByBucket, hasPathKeyedLimit
+        )
         self.modifiesResponses = groups.contains { $0.modifiesResponses }
         self.bodyLimit = groups.map(\.bodyLimit).max() ?? 0
         self.dependsOnPath = hasPathKeyedLimit || groups.contains { $0.dependsOnPath }
@@ -69,12 +71,12 @@ package final class Router: Sendable {
         return self.withNormalizedPath(path, of: request) { path in
             var found = self.groups[0].find(request, path: path, body: body, budget: budget)
             func search(_ bucket: Int) {
-                for group in self.buckets[bucket] {
+                for group in self.groupIndicesByBucket[bucket] {
                     guard found.target == .none else { return }
                     found = self.groups[group].find(request, path: path, body: body, budget: budget)
                 }
             }
-            if !self.buckets.isEmpty, found.target == .none {
+            if !self.groupIndicesByBucket.isEmpty, found.target == .none {
                 search(RouteGroup.bucket(ofHost: request.parser.request.host.slice(of: request.bytes)))
                 search(RouteGroup.wildcardBucket)
             }
@@ -92,10 +94,10 @@ package final class Router: Sendable {
     /// Whether the request's path must be normalized; routes that tenants add for other hosts do not count.
     package func dependsOnPath(of request: RequestView) -> Bool {
         if self.hasPathKeyedLimit || self.groups[0].dependsOnPath { return true }
-        guard !self.buckets.isEmpty else { return false }
+        guard !self.groupIndicesByBucket.isEmpty else { return false }
         let host = request.parser.request.host.slice(of: request.bytes)
         func dependsOnPath(in bucket: Int) -> Bool {
-            self.buckets[bucket].contains { self.groups[$0].dependsOnPath(forHost: host) }
+            self.groupIndicesByBucket[bucket].contains { self.groups[$0].dependsOnPath(forHost: host) }
         }
         return dependsOnPath(in: RouteGroup.bucket(ofHost: host)) || dependsOnPath(in: RouteGroup.wildcardBucket)
     }
@@ -111,7 +113,7 @@ package final class Router: Sendable {
         }
         if DotSegments.occur(in: path) { return RouteMatchResult(target: .hasDotSegments) }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { normalized in
-            guard let length = RequestPath.write(path, into: normalized) else {
+            guard let length = RequestPath.writeNormalized(path, into: normalized) else {
                 return RouteMatchResult(target: .ambiguous)
             }
             return find(UnsafeRawBufferPointer(rebasing: normalized[..<length]))

@@ -9,43 +9,43 @@ package struct TCPRouter: Sendable {
     /// Whether any route depends on the ClientHello; see ``needsHello(of:)``.
     package let inspectsClientHello: Bool
     /// Indices of all pools that routes lead to.
-    var pools: [Int] { self.routes.map(\.pool) }
+    var poolIndices: [Int] { self.routes.map(\.pool) }
     private let routes: [StreamRoute]
     /// Each route's client address condition; nil matches every client.
-    private let clients: [ClientCondition?]
-    private let names: HostPatterns
+    private let clientConditions: [ClientCondition?]
+    private let sniPatterns: HostPatterns
     /// The route indices of each SNI pattern.
-    let lists: RouteIndexLists
+    let routeLists: RouteIndexLists
 
     package init(_ routes: [StreamRoute]) {
         var indices: [[Int]] = []
-        self.names = HostPatterns(routes.map(\.names), routes: &indices)
-        var lists = RouteIndexLists()
-        for list in indices { _ = lists.add(list) }
-        self.lists = lists
+        self.sniPatterns = HostPatterns(routes.map(\.names), routes: &indices)
+        var routeLists = RouteIndexLists()
+        for list in indices { _ = routeLists.add(list) }
+        self.routeLists = routeLists
         self.routes = routes
-        self.clients = routes.map { $0.client.map { ClientCondition($0) } }
+        self.clientConditions = routes.map { $0.client.map { ClientCondition($0) } }
         self.inspectsClientHello = routes.prefix { !$0.isUnconditional }.contains { $0.needsClientHello }
     }
 
     /// Whether routing this client requires waiting for its ClientHello.
     package func needsHello(of client: IPAddress?) -> Bool {
         guard self.inspectsClientHello else { return false }
-        let first = self.routes.indices.first { self.clients[$0]?.matches(client) != false }
+        let first = self.routes.indices.first { self.clientConditions[$0]?.matches(client) != false }
         return first.map { self.routes[$0].needsClientHello } ?? false
     }
 
     /// The index of the pool for a client with this ClientHello; nil when no route matches.
-    package func pool(for hello: ClientHello?, from client: IPAddress? = nil) -> Int? {
+    package func poolIndex(for hello: ClientHello?, from client: IPAddress? = nil) -> Int? {
         var name = hello?.serverName ?? ""
-        let pattern = name.withUTF8 { self.names.narrowest(for: UnsafeRawBufferPointer($0)) }
+        let pattern = name.withUTF8 { self.sniPatterns.mostSpecificPattern(for: UnsafeRawBufferPointer($0)) }
         var count = 0
-        self.names.forEach(from: pattern) { _ in count += 1 }
+        self.sniPatterns.forEach(from: pattern) { _ in count += 1 }
         return withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: count) { memory in
             var walk = RouteIndexLists.MergeIterator(in: memory)
-            self.names.forEach(from: pattern) { walk.add($0, of: self.lists) }
-            while let index = walk.next(of: self.lists) {
-                guard self.clients[index]?.matches(client) != false,
+            self.sniPatterns.forEach(from: pattern) { walk.add($0, of: self.routeLists) }
+            while let index = walk.next(of: self.routeLists) {
+                guard self.clientConditions[index]?.matches(client) != false,
                     self.routes[index].isSecure.map({ $0 == (hello != nil) }) != false
                 else { continue }
                 let wanted = self.routes[index].protocols

@@ -50,7 +50,7 @@ package enum EscapingContext: Sendable, Equatable {
     }
 
     /// How a value's bytes are encoded.
-    package enum Kind {
+    package enum ValueEncoding {
         /// Plain, unencoded text.
         case text
         /// A raw path whose percent-encoding is preserved.
@@ -70,7 +70,7 @@ package enum EscapingContext: Sendable, Equatable {
     }
 
     /// Appends a value, escaped for this context.
-    func write(_ value: some Sequence<UInt8>, _ kind: Kind, to output: inout [UInt8]) {
+    func write(_ value: some Sequence<UInt8>, _ kind: ValueEncoding, to output: inout [UInt8]) {
         switch self {
         case .header: for byte in value { output.append(byte < 0x20 || byte == 0x7F ? 0x20 : byte) }
         case .cookie:
@@ -84,12 +84,12 @@ package enum EscapingContext: Sendable, Equatable {
         case .uri, .path: self.writeURI(value, kind, to: &output)
         case .query: for byte in value { Self.writeQuery(byte, kind, to: &output) }
         case .host, .text: output.append(contentsOf: value)
-        case .markup: for byte in value { output.append(contentsOf: Self.markup(byte)) }
+        case .markup: for byte in value { output.append(contentsOf: Self.escapedForMarkup(byte)) }
         case .json: Self.writeJSON(value, to: &output)
         }
     }
 
-    private func writeURI(_ value: some Sequence<UInt8>, _ kind: Kind, to output: inout [UInt8]) {
+    private func writeURI(_ value: some Sequence<UInt8>, _ kind: ValueEncoding, to output: inout [UInt8]) {
         guard kind != .word else {
             output.append(contentsOf: value)
             return
@@ -129,7 +129,7 @@ package enum EscapingContext: Sendable, Equatable {
         if (0x21...0x7E).contains(byte) { output.append(byte) } else { Self.writeEscaped(byte, to: &output) }
     }
 
-    private static func writeQuery(_ byte: UInt8, _ kind: Kind, to output: inout [UInt8]) {
+    private static func writeQuery(_ byte: UInt8, _ kind: ValueEncoding, to output: inout [UInt8]) {
         let isUnescaped =
             switch (kind, byte) {
             case (_, 0...0x20), (_, 0x7F...0xFF), (_, UInt8(ascii: "#")), (.path, UInt8(ascii: "&")),
@@ -156,7 +156,7 @@ package enum EscapingContext: Sendable, Equatable {
     }
 
     /// Whether a byte needs no escape in a URI (RFC 3986 section 2.3).
-    private static func isUnescaped(_ byte: UInt8, _ kind: Kind, isInPath: Bool) -> Bool {
+    private static func isUnescaped(_ byte: UInt8, _ kind: ValueEncoding, isInPath: Bool) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
             UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: "_"),
@@ -168,7 +168,7 @@ package enum EscapingContext: Sendable, Equatable {
         }
     }
 
-    private static func markup(_ byte: UInt8) -> [UInt8] {
+    private static func escapedForMarkup(_ byte: UInt8) -> [UInt8] {
         switch byte {
         case UInt8(ascii: "&"): Array("&amp;".utf8)
         case UInt8(ascii: "<"): Array("&lt;".utf8)

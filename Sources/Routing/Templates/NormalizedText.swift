@@ -74,10 +74,10 @@ struct RegexCaptures {
     }
 
     /// Calls `body` with a capture in the form that `target` needs, or with nil if it is empty.
-    func with(
+    func withCapture(
         _ index: Int,
         for target: EscapingContext,
-        _ body: (UnsafeRawBufferPointer?, EscapingContext.Kind) -> Void
+        _ body: (UnsafeRawBufferPointer?, EscapingContext.ValueEncoding) -> Void
     ) {
         guard index < self.ranges.count else { return body(nil, .text) }
         let range = self.ranges[index]

@@ -55,7 +55,7 @@ package final class RouteTemplates: Sendable {
         all += [self.requestHeaders, self.responseHeaders].flatMap { $0?.templates ?? [] }
         self.usesCaptures = all.contains(where: \.usesCaptures)
         if self.usesCaptures, case .regex(let pattern) = route.match.path {
-            self.regex = try? RegularExpression.shared(pattern)
+            self.regex = try? RegularExpression.cached(pattern)
         } else {
             self.regex = nil
         }
@@ -69,7 +69,7 @@ package final class RouteTemplates: Sendable {
     package func expand(_ request: RequestView, requestID: String) -> Expansion {
         let groups = self.regex.map { regex in
             let path = NormalizedText(path: request.path)
-            return RegexCaptures(regex.groups(path.bytes), in: path)
+            return RegexCaptures(regex.captureRanges(path.bytes), in: path)
         }
         let values = TemplateValues(request: request, requestID: requestID).with(groups)
         var expansion = Expansion()
@@ -89,12 +89,12 @@ package final class RouteTemplates: Sendable {
         if case .redirect(let redirect) = self.route.target { (host, path) = (redirect.host, redirect.path) }
         if let template = self.host {
             host = template.render(values)
-            guard let host, Self.isHost(host) else { return false }
+            guard let host, Self.isValidHost(host) else { return false }
         }
         var query = self.query?.query(values)
         if let template = self.path {
-            let (text, pathQuery) = Self.parts(of: template.render(values))
-            if let pathQuery { query = query ?? self.joined(pathQuery, values.request) }
+            let (text, pathQuery) = Self.splitQuery(of: template.render(values))
+            if let pathQuery { query = query ?? self.appendingClientQuery(pathQuery, values.request) }
             path = path.map { $0.with(text) }
             guard let path, path.isUnambiguous else { return false }
         }
@@ -141,13 +141,13 @@ package final class RouteTemplates: Sendable {
     }
 
     /// Splits off the query that a map value may have appended to a path.
-    private static func parts(of text: String) -> (path: String, query: Substring?) {
+    private static func splitQuery(of text: String) -> (path: String, query: Substring?) {
         guard let mark = text.firstIndex(of: "?") else { return (text, nil) }
         return (String(text[..<mark]), text[text.index(after: mark)...])
     }
 
     /// Appends the client's query to `query`, unless the route strips it.
-    private func joined(_ query: Substring, _ request: RequestView) -> [UInt8] {
+    private func appendingClientQuery(_ query: Substring, _ request: RequestView) -> [UInt8] {
         let sent = request.parser.request.query.slice(of: request.bytes)
         if case .redirect(let redirect) = self.route.target, redirect.stripsQuery { return Array(query.utf8) }
         return sent.isEmpty || query.isEmpty ? Array(query.utf8) + sent : Array(query.utf8) + [UInt8(ascii: "&")] + sent
@@ -156,7 +156,7 @@ package final class RouteTemplates: Sendable {
     /// Whether `text` is a valid Host value.
     ///
     /// A redirect's host has no port.
-    private static func isHost(_ text: String) -> Bool {
+    private static func isValidHost(_ text: String) -> Bool {
         // An escape may hide a slash.
         !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { HeaderSyntax.isValidHost($0) }
     }

@@ -8,7 +8,7 @@ import HTTPWire
 package struct TemplateValues {
     let request: RequestView
     /// The captures of the route's regex, if any.
-    private var groups: RegexCaptures?
+    private var captures: RegexCaptures?
     /// The request ID, shared by all templates.
     private let requestID: String
     /// Whether the path variable yields the normalized path instead of the raw one.
@@ -21,16 +21,16 @@ package struct TemplateValues {
     }
 
     /// A copy with different captures.
-    func with(_ groups: RegexCaptures?) -> Self {
+    func with(_ captures: RegexCaptures?) -> Self {
         var values = self
-        values.groups = groups
+        values.captures = captures
         return values
     }
 
     /// A copy for expanding map keys: no captures, and the normalized path.
     var forMapKey: Self {
         var values = self
-        values.groups = nil
+        values.captures = nil
         values.normalizesPath = true
         return values
     }
@@ -39,10 +39,10 @@ package struct TemplateValues {
     package func with(
         _ value: Template.Variable,
         for context: EscapingContext = .text,
-        _ body: (UnsafeRawBufferPointer?, EscapingContext.Kind) -> Void
+        _ body: (UnsafeRawBufferPointer?, EscapingContext.ValueEncoding) -> Void
     ) {
         let (parser, bytes, client) = (self.request.parser, self.request.bytes, self.request.client)
-        func text(_ text: String, _ kind: EscapingContext.Kind = .word) {
+        func text(_ text: String, _ kind: EscapingContext.ValueEncoding = .word) {
             Array(text.utf8).withUnsafeBytes { body($0.isEmpty ? nil : $0, kind) }
         }
         switch value {
@@ -56,20 +56,24 @@ package struct TemplateValues {
         case .query: body(parser.request.query.isEmpty ? nil : parser.request.query.slice(of: bytes), .query)
         case .requestID: text(self.requestID)
         case .certificateSubject: text(self.request.identity?.subject ?? "", .text)
-        case .header(let name): RequestHeaderLookup(name).withFirst(in: self.request) { body($0, .text) }
+        case .header(let name): RequestHeaderLookup(name).withFirstValue(in: self.request) { body($0, .text) }
         case .cookie(let name):
             Array(name.utf8).withUnsafeBytes { name in
                 body(RequestValues.cookie(name, parser: parser, bytes: bytes), .text)
             }
         // Without a query the range is empty.
         case .parameter(let name):
-            QueryPairs(parser.request.query.slice(of: bytes)).withFirst(name.utf8) { body($0, .text) }
+            QueryPairs(parser.request.query.slice(of: bytes)).withFirstValue(name.utf8) { body($0, .text) }
         case .map(let name):
             var found: [UInt8] = []
             let isFound = self.request.maps?.write(name, self, for: .text, to: &found) == true
             found.withUnsafeBytes { body(isFound ? $0 : nil, .text) }
         case .group(let index):
-            if let groups = self.groups { groups.with(index, for: context, body) } else { body(nil, .text) }
+            if let captures = self.captures {
+                captures.withCapture(index, for: context, body)
+            } else {
+                body(nil, .text)
+            }
         }
     }
 }

@@ -72,7 +72,7 @@ package struct RequestFilter: Packable, Sendable, Hashable {
 /// The requests that matched a filter since the last poll, or a random sample of them.
 package struct RequestSample: Packable, Codable, Sendable, Equatable {
     /// The most requests in one sample.
-    package static let sizeMax = 200
+    package static let maxSize = 200
 
     package var requests: [RequestRecord] = []
     /// The total number of matching requests.
@@ -90,8 +90,8 @@ package struct RequestSample: Packable, Codable, Sendable, Equatable {
     package init(of nodes: [String: RequestSample], using random: inout some RandomNumberGenerator) {
         matched = nodes.values.reduce(0) { $0 + min($1.matched, 1 << 40) }
         for (node, sample) in nodes {
-            let share = Double(sample.matched) * min(1, Double(Self.sizeMax) / Double(max(1, matched)))
-            let count = Int(min(share + .random(in: 0..<1, using: &random), Double(Self.sizeMax)))
+            let share = Double(sample.matched) * min(1, Double(Self.maxSize) / Double(max(1, matched)))
+            let count = Int(min(share + .random(in: 0..<1, using: &random), Double(Self.maxSize)))
             for var request in sample.requests.shuffled(using: &random).prefix(count) {
                 request.node = node
                 requests.append(request)

@@ -85,7 +85,7 @@ package struct TopTraffic: Packable, Sendable, Equatable {
 package struct TopTrafficHistory: Packable, Sendable, Equatable {
     package static let count = 5
     /// The maximum number of keys per table and minute.
-    private static let keysMax = 1_000
+    private static let maxKeys = 1_000
 
     /// One entry per minute, newest first.
     package private(set) var minutes = Array(repeating: TopTraffic(), count: Self.count)
@@ -101,7 +101,7 @@ package struct TopTrafficHistory: Packable, Sendable, Equatable {
         minutes = Array(repeating: TopTraffic(), count: passed) + minutes.dropLast(passed)
         currentMinute = minute
         minutes[0].add(traffic)
-        minutes[0].trim(Self.keysMax)
+        minutes[0].trim(Self.maxKeys)
     }
 
     /// Adds the minutes of another node.

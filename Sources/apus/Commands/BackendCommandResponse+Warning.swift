@@ -14,7 +14,7 @@ extension BackendCommandResponse {
 
 extension BackendListResponse {
     /// Warns if the change was not persisted, or if some members are too old to apply it.
-    func warn() {
+    func printWarnings() {
         Console.warnIfNotPersisted(self.persistenceError)
         guard !self.outdatedMembers.isEmpty else { return }
         let names = self.outdatedMembers.joined(separator: ", ")

@@ -49,7 +49,7 @@ struct BackendsCommand: ParsableCommand {
             let response = try admin.withClient { try $0.send(command) }
             let state = response.addition?.weight.map { "added, weight \($0)" } ?? "in the pool as configured"
             Console.print("\(response.pool)/\(response.address): \(state)")
-            response.warn()
+            response.printWarnings()
             admin.warnOfUnreachableMembers()
         }
     }
@@ -86,7 +86,7 @@ struct BackendsCommand: ParsableCommand {
             )
             let response = try admin.withClient { try $0.send(command) }
             Console.print("\(response.pool)/\(response.address): removed")
-            response.warn()
+            response.printWarnings()
             admin.warnOfUnreachableMembers()
         }
     }
@@ -107,7 +107,8 @@ struct BackendsCommand: ParsableCommand {
             if json {
                 Console.write(String(decoding: try admin.withClient { try $0.get("/v1/additions") }, as: UTF8.self))
             } else {
-                for line in ReportFormatter.additions(try admin.withClient { try $0.additions() }) {
+                for line in ReportFormatter.backendListOverrides(try admin.withClient { try $0.backendListOverrides() })
+                {
                     Console.print(line)
                 }
             }

@@ -32,7 +32,7 @@ struct BanCommand: ParsableCommand {
             for ban in report.bans {
                 let change = ban.limit.map { "limited to \($0) requests a minute" } ?? "banned"
                 Console.print(
-                    "\(ban.client): \(change) for \(ReportFormatter.uptime(seconds: (ban.until - ban.since).rounded()))"
+                    "\(ban.client): \(change) for \(ReportFormatter.formatDuration(seconds: (ban.until - ban.since).rounded()))"
                 )
             }
             report.warnIfNotPersisted()

@@ -44,8 +44,8 @@ struct CheckCommand: AsyncParsableCommand {
         guard instance != nil || file.isPackaged else { return HostInfo { ports.conflict(at: $0, for: $1) } }
         let units = SocketUnits()
         var host = HostInfo(
-            instances: instance ?? units.highestInstance,
-            isDetected: instance == nil,
+            instanceCount: instance ?? units.highestInstance,
+            isInstanceCountDetected: instance == nil,
             sockets: units.sockets
         ) { ports.conflict(at: $0, for: $1) }
         host.datagramSockets = units.datagramNames

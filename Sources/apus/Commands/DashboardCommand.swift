@@ -30,7 +30,7 @@ struct DashboardCommand: AsyncParsableCommand {
 
     func run() async throws {
         let client = try admin.client()
-        try check()
+        try checkDashboardSupport()
         Interrupt.install()
         let group = MultiThreadedEventLoopGroup.singleton
         let relay = DashboardProxy(to: client, port: port, group: group, logger: Logger(label: "apus"))
@@ -51,7 +51,7 @@ struct DashboardCommand: AsyncParsableCommand {
     }
 
     /// Exits with an error if the node cannot provide the dashboard's data.
-    private func check() throws {
+    private func checkDashboardSupport() throws {
         try admin.withClient { client in
             do throws(AdminClientError) {
                 _ = try client.get("/v1/cluster?pool=")

@@ -76,10 +76,13 @@ struct DrainCommand: ParsableCommand {
                 throw ExitStatus.failed
             case .waiting(let inFlight):
                 let progress = found.map { backend in
-                    DrainProgress(backend, sessions: backend.keepsSessions ? sessions.number(admin, now: now) : nil)
+                    DrainProgress(
+                        backend,
+                        sessions: backend.keepsSessions ? sessions.sessionCount(admin, now: now) : nil
+                    )
                 }
                 if let progress, progress.isWaiting, lastPrinted == nil || Console.isTerminal, progress != lastPrinted {
-                    Console.print("\(target): \(progress.text(now: Int(WallClock.milliseconds / 1_000)))")
+                    Console.print("\(target): \(progress.statusLine(now: Int(WallClock.milliseconds / 1_000)))")
                     lastPrinted = progress
                 }
                 if let timeout, now >= timeout.duration {
@@ -98,19 +101,19 @@ private struct StickySessionCounter {
     private static let pollInterval = Duration.seconds(5)
 
     let target: BackendTarget
-    private var number: Int?
+    private var cachedCount: Int?
     private var lastPolled: Duration?
 
     init(target: BackendTarget) { self.target = target }
 
     /// Returns the number of sessions, or nil if it is unknown.
-    mutating func number(_ admin: AdminOption, now: Duration) -> Int? {
-        if let lastPolled, now - lastPolled < Self.pollInterval { return number }
+    mutating func sessionCount(_ admin: AdminOption, now: Duration) -> Int? {
+        if let lastPolled, now - lastPolled < Self.pollInterval { return cachedCount }
         lastPolled = now
-        let overview = try? admin.withClient { try $0.cluster() }
+        let overview = try? admin.withClient { try $0.clusterOverview() }
         let pool = overview?.report.pools.first { $0.name == target.pool }
-        number = pool?.backends.named(target.backend).map { $0.sessions?.estimate ?? 0 }
-        return number
+        cachedCount = pool?.backends.named(target.backend).map { $0.sessions?.estimate ?? 0 }
+        return cachedCount
     }
 }
 

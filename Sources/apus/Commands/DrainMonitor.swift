@@ -30,7 +30,7 @@ struct DrainMonitor {
 
     private var idleSince: Duration?
     private var requiredIdleTime = Self.settleTime
-    private var missing: [String] = []
+    private var unreachableNames: [String] = []
 
     /// Processes one poll result.
     ///
@@ -49,14 +49,14 @@ struct DrainMonitor {
         let since = idleSince ?? now
         idleSince = since
         guard now - since >= requiredIdleTime else { return .waiting(inFlight: 0) }
-        return unreachable.failure.map(Outcome.unreachable) ?? .idle
+        return unreachable.drainFailureReason.map(Outcome.unreachable) ?? .idle
     }
 
     /// Records the unreachable members, and returns whether any has rejoined since the last poll.
     private mutating func trackUnreachable(_ unreachable: UnreachableMembers) -> Bool {
-        let before = missing
-        missing = (unreachable.recent + unreachable.presumedGone).map { $0.name ?? "" }
-        guard before.contains(where: { !missing.contains($0) }) else { return false }
+        let before = unreachableNames
+        unreachableNames = (unreachable.recentlyLost + unreachable.presumedGone).map { $0.name ?? "" }
+        guard before.contains(where: { !unreachableNames.contains($0) }) else { return false }
         requiredIdleTime = Self.rejoinSettleTime
         return true
     }

@@ -10,7 +10,7 @@ struct DrainProgress: Equatable {
     /// The approximate number of recent clients with a sticky cookie, if known.
     private let sessions: Int?
     /// The deadline of the remaining sessions in Unix seconds, if any.
-    private let end: Int?
+    private let sessionDeadline: Int?
 
     /// Creates a snapshot.
     ///
@@ -19,7 +19,7 @@ struct DrainProgress: Equatable {
         self.sessions = backend.keepsSessions ? sessions : nil
         self.inFlight = max(backend.inFlight.local, backend.inFlight.cluster)
         self.keepsSessions = backend.keepsSessions
-        self.end = backend.sessionsEnd
+        self.sessionDeadline = backend.sessionsEnd
     }
 
     var isWaiting: Bool { self.inFlight > 0 || self.keepsSessions }
@@ -27,10 +27,10 @@ struct DrainProgress: Equatable {
     /// Returns the progress line.
     ///
     /// `now` is in Unix seconds.
-    func text(now: Int) -> String {
-        let until = self.end.map { end in
-            let rest = end > now ? " (in \(ReportFormatter.uptime(seconds: Double(end - now))))" : ""
-            return "until \(Self.clock(end)) at the latest\(rest)"
+    func statusLine(now: Int) -> String {
+        let until = self.sessionDeadline.map { end in
+            let rest = end > now ? " (in \(ReportFormatter.formatDuration(seconds: Double(end - now))))" : ""
+            return "until \(Self.formatLocalTime(end)) at the latest\(rest)"
         }
         guard self.keepsSessions else {
             let what =
@@ -46,7 +46,7 @@ struct DrainProgress: Equatable {
     }
 
     /// Formats a local time, including the date unless it is today.
-    private static func clock(_ seconds: Int) -> String {
+    private static func formatLocalTime(_ seconds: Int) -> String {
         var (moment, now, parts, today) = (time_t(seconds), time(nil), tm(), tm())
         localtime_r(&moment, &parts)
         localtime_r(&now, &today)

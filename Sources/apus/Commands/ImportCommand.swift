@@ -33,13 +33,13 @@ struct ImportCommand: ParsableCommand {
         let importer = Importer(environment: HostEnvironment(), checkRegex: Node.validateRegularExpression)
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
-            outcome = try importer.outcome(of: paths, for: product, on: SocketUnits().packagedHost)
+            outcome = try importer.importFiles(of: paths, for: product, on: SocketUnits().packagedHost)
         } catch {
             Console.printErrors(error.lines)
             throw ExitStatus.badConfiguration
         }
         guard Console.printChecked(String(outcome.text.dropLast())) else { throw ExitStatus.failed }
-        Console.printErrors(outcome.remarks.lines + outcome.errors)
+        Console.printErrors(outcome.remarks.reportLines + outcome.errors)
         if !outcome.commands.isEmpty {
             Console.printErrors(["run on this host before the file is used:"] + outcome.commands.map { "  \($0)" })
         }

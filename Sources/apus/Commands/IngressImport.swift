@@ -9,11 +9,11 @@ import Terminal
 /// `apus import ingress`: reports unsupported features in Ingresses, which need no conversion.
 enum IngressImport {
     /// The maximum file size, enough for all Ingresses of a large cluster.
-    private static let sizeMax = 256 << 20
+    private static let maxSize = 256 << 20
 
-    static func isFile(_ path: String) -> Bool { type(of: path) == S_IFREG }
+    static func isFile(_ path: String) -> Bool { fileType(of: path) == S_IFREG }
 
-    private static func type(of path: String, followsLinks: Bool = true) -> mode_t? {
+    private static func fileType(of path: String, followsLinks: Bool = true) -> mode_t? {
         var status = stat()
         return (followsLinks ? stat(path, &status) : lstat(path, &status)) == 0 ? status.st_mode & S_IFMT : nil
     }
@@ -23,9 +23,9 @@ enum IngressImport {
         guard !paths.isEmpty else { throw ValidationError("specify manifests or directories; - is standard input") }
         var review = IngressReview()
         var errors: [String] = []
-        for path in paths.flatMap({ type(of: $0) == S_IFDIR ? manifests(in: $0) : [$0] }) {
+        for path in paths.flatMap({ fileType(of: $0) == S_IFDIR ? manifests(in: $0) : [$0] }) {
             do throws(FileReadError) {
-                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, maxSize: sizeMax)
+                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, maxSize: maxSize)
                 errors += review.read(file.bytes, file: path)
             } catch {
                 errors.append("\(path): error: \(error.text)")
@@ -54,10 +54,10 @@ enum IngressImport {
     }
 
     private static func manifests(in directory: String) -> [String] {
-        FileOperations.names(in: directory).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
+        FileOperations.entryNames(in: directory).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
             let path = "\(directory)/\(name)"
             // Do not follow directory symlinks, which may form a cycle.
-            if type(of: path, followsLinks: false) == S_IFDIR { return manifests(in: path) }
+            if fileType(of: path, followsLinks: false) == S_IFDIR { return manifests(in: path) }
             return [".yaml", ".yml", ".json"].contains(where: name.hasSuffix) ? [path] : []
         }
     }

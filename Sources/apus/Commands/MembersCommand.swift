@@ -46,7 +46,7 @@ struct MembersCommand: ParsableCommand {
         let missing = status.cluster?.missingSeeds ?? []
         warn(of: missing)
         guard report.isHealthy, missing.isEmpty else { throw ExitStatus.failed }
-        guard status.cluster?.cutOff == true else { return }
+        guard status.cluster?.isIsolated == true else { return }
         Console.printError("apus: \(status.name) is alone: no member in cluster.join responds; see its log")
         throw ExitStatus.failed
     }

@@ -79,7 +79,7 @@ struct PasswdFailure: Error {
 enum PasswordPrompt {
     /// Prompts twice without echo on a terminal, and otherwise reads one line.
     static func read() throws(PasswdFailure) -> [UInt8] {
-        guard isatty(STDIN_FILENO) == 1 else { return try checked(readLine(strippingNewline: true)) }
+        guard isatty(STDIN_FILENO) == 1 else { return try validatedPassword(readLine(strippingNewline: true)) }
         let first = try prompt("New password: ")
         guard try prompt("Retype password: ") == first else {
             throw PasswdFailure("passwords differ; nothing was changed")
@@ -97,10 +97,10 @@ enum PasswordPrompt {
         _ = label.withCString { Glibc.write(STDERR_FILENO, $0, strlen($0)) }
         let line = readLine(strippingNewline: true)
         Console.printError("")
-        return try checked(line)
+        return try validatedPassword(line)
     }
 
-    private static func checked(_ line: String?) throws(PasswdFailure) -> [UInt8] {
+    private static func validatedPassword(_ line: String?) throws(PasswdFailure) -> [UInt8] {
         let password = Array((line ?? "").utf8)
         guard !password.isEmpty else { throw PasswdFailure("a password cannot be empty") }
         guard password.count <= 72 else {
@@ -112,9 +112,9 @@ enum PasswordPrompt {
 
 /// A password file, which is replaced atomically so that readers never see a partial write.
 struct UsersFile {
-    private static let sizeMax = 1 << 20
+    private static let maxSize = 1 << 20
     /// The group that the packaged node runs as, which has to read the file.
-    private static let group = "apus"
+    private static let serviceGroup = "apus"
 
     let bytes: [UInt8]
     private let path: String
@@ -125,7 +125,7 @@ struct UsersFile {
         let real = HostEnvironment().identity(of: path)
         self.path = real
         do throws(FileReadError) {
-            let file = try FileContents(path: real, maxSize: Self.sizeMax, isRegular: true)
+            let file = try FileContents(path: real, maxSize: Self.maxSize, isRegular: true)
             bytes = file.bytes
             status = file.status
         } catch {
@@ -133,7 +133,7 @@ struct UsersFile {
             bytes = []
             status = nil
         }
-        guard bytes.count <= Self.sizeMax else {
+        guard bytes.count <= Self.maxSize else {
             throw PasswdFailure("\(path): exceeds the 1 MiB limit for password files")
         }
     }
@@ -143,26 +143,28 @@ struct UsersFile {
         let other = "\(path).new"
         unlink(other)
         let descriptor = open(other, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw Self.failure(other) }
+        guard descriptor >= 0 else { throw Self.writeError(other) }
         defer { close(descriptor) }
         if let status {
             // Only root may change the owner, and only root needs to.
             _ = fchown(descriptor, status.st_uid, status.st_gid)
             _ = fchmod(descriptor, status.st_mode & 0o7777)
         } else {
-            if geteuid() == 0, let group = getgrnam(Self.group) { _ = fchown(descriptor, 0, group.pointee.gr_gid) }
+            if geteuid() == 0, let group = getgrnam(Self.serviceGroup) {
+                _ = fchown(descriptor, 0, group.pointee.gr_gid)
+            }
             _ = fchmod(descriptor, 0o640)
         }
         guard write(descriptor, content, content.count) == content.count, fsync(descriptor) == 0,
             rename(other, path) == 0
         else {
-            let failure = Self.failure(path)
+            let failure = Self.writeError(path)
             unlink(other)
             throw failure
         }
     }
 
-    private static func failure(_ path: String) -> PasswdFailure {
+    private static func writeError(_ path: String) -> PasswdFailure {
         PasswdFailure("\(path): cannot be written: \(String(cString: strerror(errno)))")
     }
 }

@@ -165,8 +165,10 @@ struct RolloutCommand: ParsableCommand {
             var names = versions
             if names.count < 2 {
                 let report = try admin.withClient { try $0.read(RolloutsDocument.self, at: AdminClient.rolloutsPath) }
-                let base = report.rollouts.first { $0.number == report.settled }?.base
-                names = (names.isEmpty ? [base, report.settled] : [report.settled]).map { "\($0 ?? 0)" } + names
+                let base = report.rollouts.first { $0.number == report.stableRevision }?.baseRevision
+                names =
+                    (names.isEmpty ? [base, report.stableRevision] : [report.stableRevision]).map { "\($0 ?? 0)" }
+                    + names
             }
             let both = try names.map { name -> [ConfigurationBundle.File] in
                 guard let number = Int(name) else { return try ConfigurationBundle.gather(name).files }
@@ -191,7 +193,7 @@ extension ConfigurationBundle {
     /// Bundles a file and its dependencies, or prints the error and exits with 1.
     fileprivate static func gather(_ path: String) throws -> Self {
         do throws(BundleError) {
-            return try Self(path: path, in: HostEnvironment(sizeMax: limits.size))
+            return try Self(path: path, in: HostEnvironment(maxSize: limits.size))
         } catch {
             Console.printError(TextSanitizer.sanitize("apus: \(error.message)"))
             throw ExitStatus.failed
@@ -206,7 +208,7 @@ extension Rollout.Options {
             throw ValidationError("--watch must be a duration such as 30s, up to 1h, got \(watch)")
         }
         self.init()
-        (self.observationTime, self.requestsMin, self.note) = (time.nanoseconds / 1_000_000, requests, note)
+        (self.observationTime, self.minRequests, self.note) = (time.nanoseconds / 1_000_000, requests, note)
         let variables: [String] = ["SUDO_USER", "GITHUB_ACTOR", "GITLAB_USER_LOGIN", "USER"]
         let names = variables.compactMap { HostEnvironment().variable($0) }
         author = names.first ?? getpwuid(getuid()).map { String(cString: $0.pointee.pw_name) } ?? "user \(getuid())"

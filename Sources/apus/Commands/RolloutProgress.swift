@@ -28,7 +28,7 @@ struct RolloutProgress {
         var (lastResponse, shown, ended) = (ContinuousClock.now, ContinuousClock.now, ContinuousClock.Instant?.none)
         while true {
             guard let rollout = report.rollouts.first(where: { $0.id == first.id }) else { return "superseded" }
-            let begun = rollout.steps.count { $0.began != nil }
+            let begun = rollout.steps.count { $0.startedAt != nil }
             if printedSteps < 0, rollout.state == "running" {
                 printLine("rollout \(rollout.number): validating on all nodes")
             }
@@ -40,14 +40,14 @@ struct RolloutProgress {
             printedSteps = max(printedSteps, begun)
             if rollout.state == "running", let other = report.rollouts.first, other.id != rollout.id {
                 printLine(
-                    "rollout \(rollout.number): superseded by concurrent rollout \(other.number) from \(other.by ?? "unknown")"
+                    "rollout \(rollout.number): superseded by concurrent rollout \(other.number) from \(other.author ?? "unknown")"
                 )
                 return "superseded"
             }
             if rollout.state != "running" {
                 ended = ended ?? .now
                 let behind = report.members.filter {
-                    $0.participation == .participating && $0.revision != report.settled
+                    $0.participation == .participating && $0.revision != report.stableRevision
                 }
                 if behind.isEmpty || .now - (ended ?? .now) > Self.timeouts.end {
                     return printResult(of: rollout, begun: begun, behind: behind)
@@ -76,7 +76,7 @@ struct RolloutProgress {
                 TextSanitizer.sanitize("\(member.name) is behind: \(member.errors?.first ?? "not yet updated")")
             )
         }
-        let base = rollout.base.map { "revision \($0)" } ?? "their local files"
+        let base = rollout.baseRevision.map { "revision \($0)" } ?? "their local files"
         let end =
             rollout.state == "done"
             ? "done" : begun == 0 ? "rejected; no host applied it" : "rolled back; hosts serve \(base) again"

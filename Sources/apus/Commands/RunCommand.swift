@@ -61,7 +61,7 @@ struct RunCommand: AsyncParsableCommand {
             [path = file.path, logger] part, host throws(InvalidConfigurationError) in
             try ConfigurationFile.load(path: path, on: host, adding: part) { logger.warning("\($0)") }
         }
-        for error in shared.errors { logger.error("\(error)") }
+        for error in shared.restoreErrors { logger.error("\(error)") }
         let containers = await Node.initialContainers(for: shared.initial, of: Node.containers)
         do {
             let node = try Node(
@@ -74,7 +74,7 @@ struct RunCommand: AsyncParsableCommand {
                 reading: shared.read
             )
             prepared(node)
-            let start = Task { if (try? await node.untilStarted()) != nil { started() } }
+            let start = Task { if (try? await node.waitUntilStarted()) != nil { started() } }
             defer { start.cancel() }
             try await node.run()
             await Node.flushLog()

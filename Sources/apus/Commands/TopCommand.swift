@@ -36,17 +36,17 @@ struct TopCommand: ParsableCommand {
         // The first request must succeed, or there is nothing to show.
         let first = try admin.withClient { try source.read($0) }
         if once || !Console.isTerminal {
-            try printViews(first, source)
+            try printSnapshots(first, source)
         } else {
             Interrupt.install()
             Screen.enter()
             defer { Screen.leave() }
-            try drawViews(first, source)
+            try runLiveView(first, source)
         }
     }
 
     /// Prints a plain text snapshot every second.
-    private func printViews(_ first: ClusterOverview, _ source: TopDataSource) throws {
+    private func printSnapshots(_ first: ClusterOverview, _ source: TopDataSource) throws {
         var (now, source) = (first, source)
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         while true {
@@ -59,7 +59,7 @@ struct TopCommand: ParsableCommand {
     }
 
     /// Redraws the screen every second, and keeps going while the node is unreachable.
-    private func drawViews(_ first: ClusterOverview, _ source: TopDataSource) throws {
+    private func runLiveView(_ first: ClusterOverview, _ source: TopDataSource) throws {
         let client = try admin.client(timeout: .seconds(2))
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         var (now, source) = (first, source)

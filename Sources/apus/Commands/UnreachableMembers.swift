@@ -8,7 +8,7 @@ struct UnreachableMembers: Equatable {
         /// The member's name, or nil for all the seeds that the node cannot find.
         var name: String?
         /// How long the member has been unreachable, if known.
-        var seconds: Double?
+        var unreachableSeconds: Double?
     }
 
     /// Seconds after which an unreachable member is presumed gone.
@@ -16,22 +16,22 @@ struct UnreachableMembers: Equatable {
     /// Dead members are remembered for a day, and scripts must not fail for that long.
     static let presumedGoneSeconds = 600.0
     /// The largest cluster in which every member sends its load to every other several times a second.
-    private static let fullMeshSizeMax = 64
+    private static let maxFullMeshSize = 64
     /// Seconds to wait for a member that has sent nothing since the override.
     ///
     /// By then an unreachable one has been detected.
     private static let silenceTimeout = 10.0
     /// The maximum number of members named in one message.
-    private static let namesMax = 5
+    private static let maxNames = 5
 
     /// Recently lost members, which may still be serving with stale state.
-    private(set) var recent: [Member] = []
+    private(set) var recentlyLost: [Member] = []
     /// Long-lost members, which have most likely stopped serving.
     private(set) var presumedGone: [Member] = []
     /// Members that may be unreachable, which will be known within seconds.
     private(set) var suspected: [String] = []
     /// The reason the queried node is itself isolated, if it is.
-    private(set) var isolation: String?
+    private(set) var isolationReason: String?
 
     /// No member is unreachable.
     static let empty = UnreachableMembers()
@@ -47,7 +47,7 @@ struct UnreachableMembers: Equatable {
     init(_ members: [MemberReport], _ status: StatusReport, since seconds: Double? = nil) {
         guard let cluster = status.cluster else { return }
         guard members.contains(where: \.isLocal) else {
-            isolation =
+            isolationReason =
                 "\(status.name) is not a cluster member now: it is starting or has a name conflict (see its log)"
             return
         }
@@ -57,11 +57,11 @@ struct UnreachableMembers: Equatable {
                 // The last report predates the dead verdict, so use the longer time.
                 let one = Member(
                     name: member.name,
-                    seconds: [member.goneSeconds, member.ageSeconds].compactMap { $0 }.max()
+                    unreachableSeconds: [member.secondsSinceDeparture, member.ageSeconds].compactMap { $0 }.max()
                 )
                 // The time is unknown if the queried node started after the member died, or runs an older release.
-                if let seconds = one.seconds, seconds < Self.presumedGoneSeconds {
-                    recent.append(one)
+                if let seconds = one.unreachableSeconds, seconds < Self.presumedGoneSeconds {
+                    recentlyLost.append(one)
                 } else {
                     presumedGone.append(one)
                 }
@@ -71,11 +71,11 @@ struct UnreachableMembers: Equatable {
             }
         }
         // If all other members have left, there is no one to notify.
-        guard cluster.cutOff == true, members.count == 1 else { return }
+        guard cluster.isIsolated == true, members.count == 1 else { return }
         // The node has reached no other member since it started.
-        let others = Member(name: nil, seconds: status.uptimeSeconds)
+        let others = Member(name: nil, unreachableSeconds: status.uptimeSeconds)
         if status.uptimeSeconds < Self.presumedGoneSeconds {
-            recent.append(others)
+            recentlyLost.append(others)
         } else {
             presumedGone.append(others)
         }
@@ -83,7 +83,7 @@ struct UnreachableMembers: Equatable {
 
     /// Whether a member still considered alive may have just been cut off.
     private static func isSilent(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
-        guard let seconds, seconds < silenceTimeout, count <= fullMeshSizeMax, !member.isLocal, !member.tcpOnly else {
+        guard let seconds, seconds < silenceTimeout, count <= maxFullMeshSize, !member.isLocal, !member.tcpOnly else {
             return false
         }
         return member.ageSeconds.map { $0 > seconds } ?? true
@@ -91,11 +91,13 @@ struct UnreachableMembers: Equatable {
 
     /// The warnings to print when the command does not wait.
     var warnings: [String] {
-        if let isolation { return ["\(isolation); no other node was notified"] }
+        if let isolationReason { return ["\(isolationReason); no other node was notified"] }
         var lines: [String] = []
-        if !recent.isEmpty { lines.append("not notified: \(Self.text(recent)). \(Self.remedy(recent))") }
+        if !recentlyLost.isEmpty {
+            lines.append("not notified: \(Self.describe(recentlyLost)). \(Self.remedy(recentlyLost))")
+        }
         if !suspected.isEmpty {
-            let names = suspected.prefix(Self.namesMax).joined(separator: ", ")
+            let names = suspected.prefix(Self.maxNames).joined(separator: ", ")
             lines.append("possibly not notified: \(names). No recent response; check apus members")
         }
         return lines + presumedGoneWarnings
@@ -104,22 +106,25 @@ struct UnreachableMembers: Equatable {
     /// The warning about members that are presumed gone.
     var presumedGoneWarnings: [String] {
         presumedGone.isEmpty
-            ? [] : ["not notified, presumed gone: \(Self.text(presumedGone)). \(Self.remedy(presumedGone))"]
+            ? [] : ["not notified, presumed gone: \(Self.describe(presumedGone)). \(Self.remedy(presumedGone))"]
     }
 
     /// The reason a drain cannot be confirmed cluster-wide, if any.
-    var failure: String? {
-        if let isolation { return "\(isolation); no other node could be reached" }
-        guard !recent.isEmpty else { return nil }
-        return "could not reach \(Self.text(recent)), which may still be sending requests. \(Self.remedy(recent))"
+    var drainFailureReason: String? {
+        if let isolationReason { return "\(isolationReason); no other node could be reached" }
+        guard !recentlyLost.isEmpty else { return nil }
+        return
+            "could not reach \(Self.describe(recentlyLost)), which may still be sending requests. \(Self.remedy(recentlyLost))"
     }
 
-    private static func text(_ members: [Member]) -> String {
-        let shown = members.prefix(namesMax).map { member in
-            let time = member.seconds.map { ", unreachable for \(ReportFormatter.uptime(seconds: $0))" } ?? ""
+    private static func describe(_ members: [Member]) -> String {
+        let shown = members.prefix(maxNames).map { member in
+            let time =
+                member.unreachableSeconds.map { ", unreachable for \(ReportFormatter.formatDuration(seconds: $0))" }
+                ?? ""
             return (member.name ?? "the other members in cluster.join") + time
         }
-        let more = members.count > namesMax ? ["and \(members.count - namesMax) more"] : []
+        let more = members.count > maxNames ? ["and \(members.count - maxNames) more"] : []
         return (shown + more).joined(separator: "; ")
     }
 

@@ -11,7 +11,7 @@ final class BacklogRejector: Sendable {
     /// The number of clients accepted per batch.
     private static let batchSize = 512
     /// Seconds after which an instance counts as serving instead of starting.
-    private static let startTime = 5.0
+    private static let startupGraceSeconds = 5.0
     private static let response = Array(
         """
         HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain\r\nContent-Length: 23\r\nRetry-After: 5\r\n\
@@ -100,7 +100,7 @@ final class BacklogRejector: Sendable {
                 HostEnvironment.isNode(number),
                 // The start time is the 20th field after the name, which is in parentheses and may contain spaces.
                 let start = Self.words(of: "\(process)/stat").dropFirst(21).first.flatMap({ Double($0) }),
-                uptime - start / Double(sysconf(CInt(_SC_CLK_TCK))) > Self.startTime
+                uptime - start / Double(sysconf(CInt(_SC_CLK_TCK))) > Self.startupGraceSeconds
             else { return false }
             return HostEnvironment().paths(matching: "\(directory)/*").contains { path in
                 HostEnvironment.readLink(path).map(own.contains) ?? false

@@ -16,12 +16,12 @@ struct PortConflictChecker {
         if use == .systemd {
             // Skip holders that this user cannot see, since one of them may be systemd.
             let others = PortHolder.all(of: port, isUDP: false).filter { $0.isVisible && !$0.isSystemd }
-            return others.first { !$0.runs(self.file) }.map { self.problem($0.text) }
+            return others.first { !$0.isNodeUsing(self.file) }.map { self.problem($0.text) }
         }
         switch Self.bind(host, port, isUDP: use == .udp) {
         case EADDRINUSE:
             let holders = PortHolder.all(of: port, isUDP: use == .udp)
-            guard let other = holders.first(where: { !$0.runs(self.file) }) else {
+            guard let other = holders.first(where: { !$0.isNodeUsing(self.file) }) else {
                 return holders.isEmpty ? self.problem("another program") : nil
             }
             return self.problem(other.text)

@@ -3,29 +3,29 @@ import Glibc
 /// A process that listens on a port, according to /proc.
 struct PortHolder {
     /// The process ID, or nil if it is not visible to this user.
-    private var process: Int?
+    private var pid: Int?
     private var name = ""
     private var user: uid_t
 
-    var isVisible: Bool { self.process != nil }
+    var isVisible: Bool { self.pid != nil }
     /// Whether the holder is systemd, which listens on behalf of services.
-    var isSystemd: Bool { self.process == 1 }
+    var isSystemd: Bool { self.pid == 1 }
 
     /// A description of the holder for messages.
     var text: String {
-        if let process { return "\(self.name) (process \(process))" }
+        if let pid { return "\(self.name) (process \(pid))" }
         return "a process owned by "
             + (getpwuid(self.user).map { String(cString: $0.pointee.pw_name) } ?? "user \(self.user)")
     }
 
     /// Whether the holder is a node using this file, or an invisible process of the `apus` user.
-    func runs(_ file: String) -> Bool {
-        guard let process else { return getpwnam("apus")?.pointee.pw_uid == self.user }
-        guard HostEnvironment.isNode(process) else { return false }
+    func isNodeUsing(_ file: String) -> Bool {
+        guard let pid else { return getpwnam("apus")?.pointee.pw_uid == self.user }
+        guard HostEnvironment.isNode(pid) else { return false }
         let host = HostEnvironment()
-        let directory = host.identity(of: "/proc/\(process)/cwd")
+        let directory = host.identity(of: "/proc/\(pid)/cwd")
         // Skip the program name and `run`, leaving options, their values and possibly the file.
-        let words = HostEnvironment.procFileContents(of: "/proc/\(process)/cmdline").split(separator: "\0").dropFirst(2)
+        let words = HostEnvironment.procFileContents(of: "/proc/\(pid)/cmdline").split(separator: "\0").dropFirst(2)
             .map { $0.split(separator: "=", maxSplits: 1).last.map(String.init) ?? "" }
         let files = words.map { $0.hasPrefix("/") ? $0 : "\(directory)/\($0)" }.filter(Self.isFile)
         let wanted = host.identity(of: file)
@@ -44,25 +44,25 @@ struct PortHolder {
         let user = geteuid()
         let isRaised = user != getuid() && seteuid(getuid()) == 0
         defer { if isRaised { seteuid(user) } }
-        let owners = Self.sockets(of: port, isUDP: isUDP)
+        let owners = Self.socketOwners(of: port, isUDP: isUDP)
         guard !owners.isEmpty else { return [] }
         var holders: [Self] = []
         var seen: Set<String> = []
         for path in HostEnvironment().paths(matching: "/proc/[0-9]*/fd") {
-            guard let process = path.split(separator: "/").dropFirst().first.flatMap({ Int($0) }) else { continue }
+            guard let pid = path.split(separator: "/").dropFirst().first.flatMap({ Int($0) }) else { continue }
             let sockets = Set(Self.links(in: path)).intersection(owners.keys)
             guard let socket = sockets.first, let user = owners[socket] else { continue }
             seen.formUnion(sockets)
-            let name = HostEnvironment.procFileContents(of: "/proc/\(process)/comm").filter { !$0.isNewline }
-            holders.append(Self(process: process, name: name, user: user))
+            let name = HostEnvironment.procFileContents(of: "/proc/\(pid)/comm").filter { !$0.isNewline }
+            holders.append(Self(pid: pid, name: name, user: user))
         }
         // With socket activation both systemd (PID 1) and the node hold the socket, so report only the node.
-        if holders.count > 1 { holders.removeAll { $0.process == 1 } }
-        return holders + owners.filter { !seen.contains($0.key) }.map { Self(process: nil, user: $0.value) }
+        if holders.count > 1 { holders.removeAll { $0.pid == 1 } }
+        return holders + owners.filter { !seen.contains($0.key) }.map { Self(pid: nil, user: $0.value) }
     }
 
     /// Returns the owner of each socket listening on a port, keyed by its /proc link target.
-    private static func sockets(of port: Int, isUDP: Bool) -> [String: uid_t] {
+    private static func socketOwners(of port: Int, isUDP: Bool) -> [String: uid_t] {
         var owners: [String: uid_t] = [:]
         for table in isUDP ? ["udp", "udp6"] : ["tcp", "tcp6"] {
             for line in HostEnvironment.procFileContents(of: "/proc/net/\(table)").split(separator: "\n").dropFirst() {

@@ -11,14 +11,14 @@ struct TopDataSource {
         var pools: [PoolReport]
     }
 
-    private var before: Snapshot?
+    private var previous: Snapshot?
     /// The top lists from the last poll, or nil if the node does not expose them.
     private(set) var top: TopReport?
 
     /// Polls the node, and throws if it does not respond.
     mutating func read(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         do {
-            let overview = try client.cluster()
+            let overview = try client.clusterOverview()
             top = overview.allowsClientData == true ? try client.top(most: 5) : nil
             return overview
         } catch .rejected(status: 404, _) {
@@ -31,9 +31,9 @@ struct TopDataSource {
         var overview = ClusterOverview()
         (overview.node, overview.cluster) = (status.name, status.cluster)
         overview.members = try client.members()
-        overview.outdated = overview.members.filter { $0.state == .alive && !$0.isLocal }.map(\.name)
+        overview.outdatedMembers = overview.members.filter { $0.state == .alive && !$0.isLocal }.map(\.name)
         let now = Snapshot(time: .now, pools: try client.pools())
-        defer { before = now }
+        defer { previous = now }
         overview.report.pools = now.pools.map { pool in
             var pool = pool
             for index in pool.backends.indices {
@@ -49,15 +49,15 @@ struct TopDataSource {
     private func traffic(of backend: BackendReport, in pool: PoolReport, at time: ContinuousClock.Instant)
         -> TrafficStats
     {
-        let now = Self.count(backend)
-        let earlierPool = before?.pools.first { $0.name == pool.name }
-        guard let before, let earlier = earlierPool?.backends.first(where: { $0.name == backend.name }) else {
+        let now = Self.cumulativeTraffic(backend)
+        let earlierPool = previous?.pools.first { $0.name == pool.name }
+        guard let previous, let earlier = earlierPool?.backends.first(where: { $0.name == backend.name }) else {
             return TrafficStats(requests: 0, failures: 0, inFlight: backend.inFlight.cluster)
         }
-        return now.perMinute(since: Self.count(earlier), seconds: (time - before.time) / .seconds(1))
+        return now.perMinute(since: Self.cumulativeTraffic(earlier), seconds: (time - previous.time) / .seconds(1))
     }
 
-    private static func count(_ backend: BackendReport) -> TrafficStats {
+    private static func cumulativeTraffic(_ backend: BackendReport) -> TrafficStats {
         let (counts, inFlight) = (backend.counts, backend.inFlight.cluster)
         return TrafficStats(requests: UInt64(counts.requests), failures: UInt64(counts.failures), inFlight: inFlight)
     }

@@ -6,41 +6,43 @@ import Terminal
 /// Renders one `apus top` snapshot as lines that fit the terminal without truncating values.
 struct TopView {
     /// The minimum terminal width.
-    static let columnsMin = 80
+    static let minColumns = 80
 
-    private let now: ClusterOverview
+    private let overview: ClusterOverview
     private let top: TopReport?
     private let columns: Int
 
-    init(_ now: ClusterOverview, top: TopReport? = nil, columns: Int = TopView.columnsMin) {
-        (self.now, self.top) = (now, top)
-        self.columns = max(columns, Self.columnsMin)
+    init(_ overview: ClusterOverview, top: TopReport? = nil, columns: Int = TopView.minColumns) {
+        (self.overview, self.top) = (overview, top)
+        self.columns = max(columns, Self.minColumns)
     }
 
     var lines: [ScreenLine] {
-        let living = now.members.count(where: \.isLiving)
-        let name = now.cluster.map { "\($0.name), \(living) of \(now.members.count) nodes" } ?? now.node
-        let traffic = now.report.traffic
+        let living = overview.members.count(where: \.isLive)
+        let name = overview.cluster.map { "\($0.name), \(living) of \(overview.members.count) nodes" } ?? overview.node
+        let traffic = overview.report.traffic
         let failed = Self.failureRate(of: traffic)
         var lines = [
             ScreenLine(
-                text: "\(name): \(Self.number(traffic.requestsPerSecond)) requests/s, \(failed) failed",
+                text: "\(name): \(Self.formatRate(traffic.requestsPerSecond)) requests/s, \(failed) failed",
                 style: .heading
             )
         ]
-        lines += now.unresponsive.map { ScreenLine(text: "\($0) is not responding: statistics missing", style: .alarm) }
-        if !now.outdated.isEmpty {
-            let names = now.outdated.joined(separator: ", ")
+        lines += overview.unresponsiveMembers.map {
+            ScreenLine(text: "\($0) is not responding: statistics missing", style: .alarm)
+        }
+        if !overview.outdatedMembers.isEmpty {
+            let names = overview.outdatedMembers.joined(separator: ", ")
             lines += wrapped("no statistics from nodes on earlier releases: \(names)").map {
                 ScreenLine(text: $0, style: .warning)
             }
         }
-        if now.cluster != nil { lines += [ScreenLine(text: "")] + memberLines }
+        if overview.cluster != nil { lines += [ScreenLine(text: "")] + memberLines }
         return lines + [ScreenLine(text: "")] + poolLines + topLines
     }
 
     private var topLines: [ScreenLine] {
-        (top.map { ReportFormatter.lists($0, columns: columns) } ?? []).flatMap { list in
+        (top.map { ReportFormatter.topLists($0, columns: columns) } ?? []).flatMap { list in
             [ScreenLine(text: "")] + list.enumerated().map { ScreenLine(text: $1, style: $0 == 0 ? .heading : .plain) }
         }
     }
@@ -50,13 +52,13 @@ struct TopView {
     private var memberLines: [ScreenLine] {
         let head = line("NODE", "STATE", ["", "REQ/S", "", "", "FLIGHT"], style: .heading)
         return head
-            + now.members.flatMap { member in
-                let state = member.isLiving ? ReportFormatter.readiness(of: member) : member.state.rawValue
+            + overview.members.flatMap { member in
+                let state = member.isLive ? ReportFormatter.readiness(of: member) : member.state.rawValue
                 let name = [ReportFormatter.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
                 let word = state == "yes" ? "ready" : state == "no" ? "not ready" : state
                 // The last report of a dead or unresponsive member is not included in the totals.
-                let isMissing = !member.isLiving || now.unresponsive.contains(member.name)
-                let rate = isMissing ? "-" : Self.number(member.requestsPerSecond)
+                let isMissing = !member.isLive || overview.unresponsiveMembers.contains(member.name)
+                let rate = isMissing ? "-" : Self.formatRate(member.requestsPerSecond)
                 let numbers = ["", rate, "", "", isMissing ? "-" : "\(member.inFlight)"]
                 return line(name, word, numbers, style: member.style)
             }
@@ -67,12 +69,12 @@ struct TopView {
     private var poolLines: [ScreenLine] {
         let head = line("POOL, BACKEND", "STATE", ["WEIGHT", "REQ/S", "FAILED", "P99", "FLIGHT"], style: .heading)
         return head
-            + now.report.pools.flatMap { pool in
+            + overview.report.pools.flatMap { pool in
                 let up = pool.backends.count { $0.state == .up }
                 let row = line(
                     pool.name,
                     "\(up)/\(pool.backends.count) up",
-                    [""] + Self.numbers(pool.traffic),
+                    [""] + Self.trafficCells(pool.traffic),
                     style: up == 0 && !pool.backends.isEmpty ? .alarm : .heading
                 )
                 let waiting =
@@ -89,7 +91,7 @@ struct TopView {
         let row = line(
             "  " + backend.name,
             backend.state.rawValue,
-            [weight] + Self.numbers(backend.traffic),
+            [weight] + Self.trafficCells(backend.traffic),
             style: backend.state.style
         )
         guard let cause = ReportFormatter.downReason(of: backend) else { return row }
@@ -99,10 +101,10 @@ struct TopView {
     // MARK: Lines
 
     /// Widths of the numbers' columns: weight, rate, failures, duration, in flight.
-    private static let widths = [8, 6, 6, 6, 6]
+    private static let numberColumnWidths = [8, 6, 6, 6, 6]
     private static let stateWidth = 9
     /// The width of the name column, leaving the last terminal column free (see ``Screen``).
-    private var nameWidth: Int { columns - 1 - Self.stateWidth - 2 - Self.widths.reduce(0) { $0 + $1 + 1 } }
+    private var nameWidth: Int { columns - 1 - Self.stateWidth - 2 - Self.numberColumnWidths.reduce(0) { $0 + $1 + 1 } }
 
     /// Formats a table row.
     ///
@@ -111,7 +113,7 @@ struct TopView {
         let name = TextSanitizer.sanitize(name)
         let isLong = name.count > nameWidth
         var text = Self.padded(isLong ? "" : name, to: nameWidth) + "  " + Self.padded(state, to: Self.stateWidth)
-        for (number, width) in zip(numbers, Self.widths) { text += " " + Self.padded(number, left: width) }
+        for (number, width) in zip(numbers, Self.numberColumnWidths) { text += " " + Self.padded(number, left: width) }
         while text.last == " " { text.removeLast() }
         return (isLong ? wrapped(name) : []).map { ScreenLine(text: $0, style: style) } + [
             ScreenLine(text: text, style: style)
@@ -144,15 +146,18 @@ struct TopView {
 
     // MARK: Numbers
 
-    private static func numbers(_ traffic: TrafficStats) -> [String] {
-        [number(traffic.requestsPerSecond), failureRate(of: traffic), duration(traffic.p99), "\(traffic.inFlight)"]
+    private static func trafficCells(_ traffic: TrafficStats) -> [String] {
+        [
+            formatRate(traffic.requestsPerSecond), failureRate(of: traffic), formatDuration(traffic.p99),
+            "\(traffic.inFlight)",
+        ]
     }
 
     /// Formats a rate in at most six characters.
-    static func number(_ value: Double) -> String {
+    static func formatRate(_ value: Double) -> String {
         guard value.isFinite, value > 0 else { return "0" }
         if value < 0.05 { return "<0.1" }
-        if value < 9.95 { return tenths(value) }
+        if value < 9.95 { return formatOneDecimal(value) }
         for (unit, factor) in [("", 1.0), ("k", 1e3), ("M", 1e6)] where value / factor < 99_999.5 {
             return "\(Int(clamping: (value / factor).rounded()))\(unit)"
         }
@@ -165,20 +170,21 @@ struct TopView {
         guard traffic.requests > 0 else { return "-" }
         // Use the same rates as the dashboard, so that both round identically.
         let share = min(100, traffic.failuresPerSecond / traffic.requestsPerSecond * 100)
-        return share < 0.1 ? "<0.1%" : share < 9.95 ? tenths(share) + "%" : "\(Int(clamping: share.rounded()))%"
+        return share < 0.1
+            ? "<0.1%" : share < 9.95 ? formatOneDecimal(share) + "%" : "\(Int(clamping: share.rounded()))%"
     }
 
-    private static func duration(_ seconds: Double?) -> String {
+    private static func formatDuration(_ seconds: Double?) -> String {
         guard let seconds else { return "-" }
         let (value, unit) = seconds < 0.9995 ? (seconds * 1_000, "ms") : (seconds, "s")
-        return (value < 9.95 ? tenths(value) : "\(Int(clamping: value.rounded()))") + unit
+        return (value < 9.95 ? formatOneDecimal(value) : "\(Int(clamping: value.rounded()))") + unit
     }
 
-    private static func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
+    private static func formatOneDecimal(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 }
 
 extension MemberReport {
-    fileprivate var isLiving: Bool { state == .alive || state == .suspect }
+    fileprivate var isLive: Bool { state == .alive || state == .suspect }
 
     fileprivate var style: ScreenLine.Style {
         switch state {

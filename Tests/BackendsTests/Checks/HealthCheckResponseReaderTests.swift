@@ -72,7 +72,7 @@ import Testing
     }
 
     @Test func only_the_start_of_a_long_body_is_searched() throws {
-        let filler = String(repeating: "x", count: ExpectedBody.sizeMax - 4)
+        let filler = String(repeating: "x", count: ExpectedBody.maxSize - 4)
         let head = "HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n"
         #expect(try self.outcome(of: [head, filler, "fine"]) == .status(200))
         #expect(try self.outcome(of: [head, filler, "xfine"]) == Self.missing)

@@ -19,7 +19,7 @@ import Testing
         let results = try await self.conclusions(of: backend, statuses: [200...200, 204...299], count: 2)
         #expect(results.map(\.failure) == [nil, nil])
         #expect(results.map(\.transition) == [.becameUp, .unchanged])
-        #expect(results.map(\.check) == [1, 2])
+        #expect(results.map(\.checkID) == [1, 2])
     }
 
     @Test func any_other_status_makes_it_down() async throws {
@@ -163,7 +163,7 @@ import Testing
         }.get()
         var numbers: [UInt64] = []
         for await report in reports {
-            numbers.append(report.check)
+            numbers.append(report.checkID)
             if numbers.count == 3 { break }
             try await eventLoop.submit { checker.checkSoon() }.get()
         }

@@ -81,7 +81,7 @@ import Testing
         (HeadParseError.headTooLarge, LocalResponseReason.headTooLarge), (.targetTooLong, .targetTooLong),
         (.tooManyHeaders, .headTooLarge),
         (.connectUnsupported, .notImplemented), (.transferCodingUnsupported, .notImplemented),
-        (.versionUnsupported, .versionNotSupported), (.severalHosts, .malformedRequest),
+        (.versionUnsupported, .versionNotSupported), (.duplicateHost, .malformedRequest),
     ])
     func head_errors_map_to_reasons(error: HeadParseError, reason: LocalResponseReason) {
         #expect(LocalResponseReason(error) == reason)

@@ -61,7 +61,7 @@ import Testing
         for (behaviour, text) in cases {
             let backend = try await ScriptedBackend(behaviour)
             let timeout: Duration = text == "response timeout" ? .milliseconds(100) : .seconds(30)
-            let request = HTTPClient.Request(try self.address(backend), timeout: timeout, sizeMax: 9)
+            let request = HTTPClient.Request(try self.address(backend), timeout: timeout, maxSize: 9)
             await #expect(throws: HTTPClient.Failure(text: text)) { try await self.client.send(request) }
             #expect(await backend.untilConnectionsEnded(1))
         }

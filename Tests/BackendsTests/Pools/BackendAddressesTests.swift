@@ -22,12 +22,12 @@ import Testing
     @Test func a_failed_address_stays_last_after_a_new_lookup() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
-        addresses.failed(all[0])
+        addresses.recordFailure(all[0])
         #expect(addresses.inOrder == [all[1], all[2], all[0]])
-        addresses.failed(all[1])
+        addresses.recordFailure(all[1])
         #expect(addresses.inOrder == [all[2], all[0], all[1]])
         // Several connections to one address fail together.
-        addresses.failed(all[1])
+        addresses.recordFailure(all[1])
         #expect(addresses.inOrder == [all[2], all[0], all[1]])
         #expect(addresses.change(to: all) == false)
         #expect(addresses.inOrder == [all[2], all[0], all[1]])
@@ -36,7 +36,7 @@ import Testing
     @Test func the_least_recently_failed_address_comes_first() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
-        for address in all.reversed() { addresses.failed(address) }
+        for address in all.reversed() { addresses.recordFailure(address) }
         #expect(addresses.inOrder == all.reversed())
     }
 
@@ -50,7 +50,7 @@ import Testing
 
     @Test func a_host_may_lose_its_last_address() throws {
         var addresses = BackendAddresses([try self.address(1)])
-        addresses.use(try self.address(1))
+        addresses.markUsed(try self.address(1))
         #expect(addresses.change(to: []) == true)
         #expect(addresses.inOrder == [])
     }
@@ -58,7 +58,7 @@ import Testing
     @Test func only_removing_a_used_address_is_reported() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
-        addresses.use(all[0])
+        addresses.markUsed(all[0])
         #expect(addresses.change(to: [all[0], all[2]]) == false)
         #expect(addresses.change(to: [all[2]]) == true)
         #expect(addresses.change(to: all) == false)

@@ -63,7 +63,7 @@ import Testing
         let supervisor = try self.supervisor(backends, "keepalive: 1")
         supervisor.apply(try self.members("own", "b"))
         self.sendReport(supervisor, [0, 0], from: "b")
-        _ = supervisor.refresh(at: supervisor.now())
+        _ = supervisor.refreshTrafficShares(at: supervisor.now())
         #expect(supervisor.coordinator?.policy.isCoordinated == true)
         supervisor.forget(MemberIdentity(name: "b", epoch: 1).name)
         supervisor.apply(try self.members("own"))
@@ -80,7 +80,7 @@ import Testing
         func reads(in intervals: Int) -> Int {
             (0..<intervals).count { _ in
                 time += .milliseconds(100)
-                defer { pools.read([supervisor], at: time) }
+                defer { pools.sample([supervisor], at: time) }
                 return pools.isDue(0, at: time)
             }
         }
@@ -103,9 +103,9 @@ import Testing
         func isShared(after seconds: Int) -> Bool {
             for _ in 0..<10 * seconds {
                 time += .milliseconds(100)
-                pools.read([supervisor], at: time)
+                pools.sample([supervisor], at: time)
             }
-            #expect(pools.counts.isEmpty == (supervisor.snapshot.table.board == nil))
+            #expect(pools.counts.isEmpty == (supervisor.snapshot.table.loadTargets == nil))
             return !pools.counts.isEmpty
         }
         #expect(!isShared(after: 1))
@@ -113,11 +113,11 @@ import Testing
             let load = supervisor.backendList.backends[0].load
             load.increment()
             #expect(isShared(after: 30))
-            load.end(nanoseconds: 1)
+            load.recordCompletion(nanoseconds: 1)
             #expect(isShared(after: 5) && !isShared(after: 30))
             // A request that starts and finishes between two samples.
             load.increment()
-            load.end(nanoseconds: 1)
+            load.recordCompletion(nanoseconds: 1)
             supervisor.shared.activity.wake()
             #expect(isShared(after: 1) && !isShared(after: 30))
             self.sendReport(supervisor, [1, 0], from: "b")
@@ -134,14 +134,14 @@ import Testing
         var pools = PoolLoadTable()
         pools.set(ListPatch(all: all))
         func counts() -> [UInt32] {
-            pools.read(all, at: all[0].now())
+            pools.sample(all, at: all[0].now())
             #expect(pools.counts.map(\.key) == all.flatMap(\.backendList.keys) && pools.rates.count == 2)
             return pools.counts.map(\.inFlight)
         }
         #expect(counts() == [0, 0, 0])
         _ = self.picks(all[1], 4)
         #expect(counts() == [0, 2, 2])
-        all[0].change(to: ["a", "b"].map { Sample.backend($0, .ip("127.0.0.1", port: 4)) }) { _ in nil }
+        all[0].replaceBackends(to: ["a", "b"].map { Sample.backend($0, .ip("127.0.0.1", port: 4)) }) { _ in nil }
         _ = self.picks(all[1], 2)
         #expect(counts() == [0, 0, 3, 3])
     }
@@ -155,7 +155,7 @@ import Testing
             // Simulate packet loss for this period.
             for _ in 0..<20 {
                 time += .seconds(1)
-                _ = bridge.load(at: time)
+                _ = bridge.makeLoadReport(at: time)
             }
             #expect(supervisor.shared.activity.isIdle == (inFlight == 5))
             var report = LoadReport(inFlight: 0)
@@ -179,7 +179,7 @@ import Testing
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 100")
         let members = try self.members("own", "b")
         let bridge = self.bridge(of: supervisor, among: members)
-        let slots = try #require(supervisor.shared.slots)
+        let slots = try #require(supervisor.shared.requestSlots)
         func free() -> Int {
             let taken = (0..<200).prefix { _ in slots.acquire() }.count
             for _ in 0..<taken { slots.release() }
@@ -207,7 +207,7 @@ import Testing
         after.receiveReports(to: before)
         #expect(after.remoteInFlightCount(0) == 40)
         #expect(after.remoteInFlightCount(1) == 0)
-        let slots = try #require(after.shared.slots)
+        let slots = try #require(after.shared.requestSlots)
         // Half of what is left.
         #expect((0..<200).prefix { _ in slots.acquire() }.count == 31)
     }
@@ -221,9 +221,9 @@ import Testing
         let supervisor = try self.poolOfIngress()
         let bridge = self.bridge(of: supervisor, among: try self.members("own", "other"))
         supervisor.receive(.init(counts: []), from: "other", at: supervisor.now())
-        #expect(bridge.load(at: supervisor.now()).counts.isEmpty && supervisor.coordinator == nil)
+        #expect(bridge.makeLoadReport(at: supervisor.now()).counts.isEmpty && supervisor.coordinator == nil)
         _ = self.picks(supervisor, 3)
-        #expect(bridge.load(at: supervisor.now()).inFlight == 3)
+        #expect(bridge.makeLoadReport(at: supervisor.now()).inFlight == 3)
         // The other member's last report counts at once, and a reload does not make the pool an unused one again.
         #expect(supervisor.coordinator?.policy.isCoordinated == true)
         #expect(try self.poolOfIngress("keepalive: 1", previous: supervisor).coordinator != nil)
@@ -233,7 +233,7 @@ import Testing
         let supervisor = try self.poolOfIngress()
         supervisor.apply(try self.members("own", "other"))
         self.sendReport(supervisor, [50, 0], from: "other")
-        _ = supervisor.refresh(at: supervisor.now())
+        _ = supervisor.refreshTrafficShares(at: supervisor.now())
         #expect(self.picks(supervisor, 5) == [0, 5])
         #expect(try self.poolOfIngress("max_connections: 5").coordinator != nil)
     }
@@ -245,8 +245,8 @@ import Testing
             "keepalive: 1"
         )
         _ = self.bridge(of: supervisor, among: try self.members("own", "a", "b"))
-        let before = try #require(supervisor.coordinator?.policy.ranks)
-        _ = supervisor.refresh(at: supervisor.now())
-        #expect(supervisor.coordinator?.policy.ranks != before)
+        let before = try #require(supervisor.coordinator?.policy.tieBreakRanks)
+        _ = supervisor.refreshTrafficShares(at: supervisor.now())
+        #expect(supervisor.coordinator?.policy.tieBreakRanks != before)
     }
 }

@@ -79,7 +79,7 @@ import Testing
         self.check(supervisor, true, true)
         #expect(supervisor.backends[0].state == .ejected)
         self.check(supervisor, false, false, false, true)
-        supervisor.backends[0].shared.streak.recordSuccess()
+        supervisor.backends[0].shared.failureStreak.recordSuccess()
         self.fail(supervisor, .connection(.connectionRefused))
         self.check(supervisor, true)
         #expect(supervisor.backends[0].state == .up)

@@ -85,7 +85,7 @@ import Testing
             return
         }
         let value = Sample.withRequest(headers: ["x-user: anna"]) { parser, bytes in
-            field.withFirst(in: RequestView(parser, bytes)) { text($0) }
+            field.withFirstValue(in: RequestView(parser, bytes)) { text($0) }
         }
         #expect(value == "anna")
     }

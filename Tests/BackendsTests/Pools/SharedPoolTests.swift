@@ -22,9 +22,9 @@ import Testing
     @Test func the_queue_takes_as_many_as_its_limit() {
         let shared = self.shared(limit: 4)
         #expect((0..<6).map { shared.enterQueue(loop: $0 % 3, since: 1) } == [true, true, true, true, false, false])
-        #expect(shared.waiting == 4)
+        #expect(shared.queuedRequestCount == 4)
         shared.leaveQueue(loop: 0, oldest: .max)
-        #expect(shared.waiting == 3)
+        #expect(shared.queuedRequestCount == 3)
         #expect(shared.enterQueue(loop: 2, since: 1))
         #expect(!shared.enterQueue(loop: 2, since: 1))
     }
@@ -32,16 +32,16 @@ import Testing
     @Test func a_zero_limit_rejects_all_requests() {
         let shared = self.shared(limit: 0)
         #expect(!shared.enterQueue(loop: 0, since: 1))
-        #expect(shared.waiting == 0 && shared.loopWithOldest(preferring: 0) == nil)
+        #expect(shared.queuedRequestCount == 0 && shared.loopWithOldestWaiter(preferring: 0) == nil)
     }
 
     @Test func a_rejected_request_is_not_tracked_on_any_loop() {
         let shared = self.shared(limit: 1)
         #expect(shared.enterQueue(loop: 1, since: 1))
         for _ in 0..<5 { #expect(!shared.enterQueue(loop: 2, since: 1)) }
-        #expect(shared.loopWithOldest(preferring: 2) == 1)
+        #expect(shared.loopWithOldestWaiter(preferring: 2) == 1)
         shared.leaveQueue(loop: 1, oldest: .max)
-        #expect(shared.loopWithOldest(preferring: 2) == nil)
+        #expect(shared.loopWithOldestWaiter(preferring: 2) == nil)
     }
 
     @Test func the_loop_with_the_oldest_request_is_served_first() {
@@ -49,15 +49,15 @@ import Testing
         for (loop, time) in [(0, 30), (1, 20), (1, 50), (2, 20), (2, 10)] as [(Int, UInt64)] {
             _ = shared.enterQueue(loop: loop, since: time)
         }
-        for local in 0..<3 { #expect(shared.loopWithOldest(preferring: local) == 2) }
+        for local in 0..<3 { #expect(shared.loopWithOldestWaiter(preferring: local) == 2) }
         shared.leaveQueue(loop: 2, oldest: 20)
         // On a tie the local loop wins, which avoids a hop, and otherwise the first.
-        #expect(shared.loopWithOldest(preferring: 2) == 2)
-        #expect(shared.loopWithOldest(preferring: 1) == 1)
-        #expect(shared.loopWithOldest(preferring: 0) == 1)
+        #expect(shared.loopWithOldestWaiter(preferring: 2) == 2)
+        #expect(shared.loopWithOldestWaiter(preferring: 1) == 1)
+        #expect(shared.loopWithOldestWaiter(preferring: 0) == 1)
         shared.leaveQueue(loop: 2, oldest: .max)
         shared.leaveQueue(loop: 1, oldest: 50)
-        #expect(shared.loopWithOldest(preferring: 2) == 0)
+        #expect(shared.loopWithOldestWaiter(preferring: 2) == 0)
     }
 
     @Test func an_unusable_slot_is_offered_to_each_loop_once() {
@@ -95,7 +95,7 @@ import Testing
             }
         }
         #expect((1...10).contains(counts.most.load(ordering: .relaxed)))
-        #expect(shared.waiting == 0 && shared.loopWithOldest(preferring: 0) == nil)
+        #expect(shared.queuedRequestCount == 0 && shared.loopWithOldestWaiter(preferring: 0) == nil)
     }
 
     @Test func only_a_limit_on_connections_makes_requests_wait() {
@@ -105,8 +105,8 @@ import Testing
 
     @Test func backends_with_a_check_begin_unchecked() {
         var pool = Sample.pool([Sample.backend("a", .ip("127.0.0.1", port: 1))])
-        #expect(SharedPool(pool: pool, loops: 1).states.withLockedValue { $0 } == [.up])
+        #expect(SharedPool(pool: pool, loops: 1).backendStates.withLockedValue { $0 } == [.up])
         pool.healthCheck = .defaults
-        #expect(SharedPool(pool: pool, loops: 1).states.withLockedValue { $0 } == [.unchecked])
+        #expect(SharedPool(pool: pool, loops: 1).backendStates.withLockedValue { $0 } == [.unchecked])
     }
 }

@@ -40,7 +40,7 @@ struct SharedRampTests {
         #expect(!self.hear(supervisor, upFor: nil))
         #expect(supervisor.isRampStale)
         let before = published.count
-        supervisor.scheduleNext()
+        supervisor.scheduleNextEvent()
         #expect(published.count == before + 1)
         #expect(supervisor.backends[0].rampStart == nil && !supervisor.isRampStale)
     }

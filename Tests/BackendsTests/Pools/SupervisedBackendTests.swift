@@ -41,7 +41,7 @@ struct SupervisedBackendTests {
     private func expectKept(_ supervisor: PoolSupervisor) {
         #expect(supervisor.backends.map(\.state) == [.up, .unchecked, .draining, .ejected, .down])
         #expect(supervisor.backends.map(\.checkCounts.ejections) == [0, 0, 0, 1, 0])
-        let causes = supervisor.backends.map { $0.causes.first?.message }
+        let causes = supervisor.backends.map { $0.downCauses.primaryCause?.message }
         #expect(causes[4] == "status 503" && causes[3]?.contains("consecutive failures") == true)
         #expect(causes.prefix(3) == [nil, nil, nil])
         #expect(supervisor.backends.map { $0.joinedAt != nil } == [false, true, false, false, false])
@@ -66,11 +66,11 @@ struct SupervisedBackendTests {
         var list = Array(Self.list.reversed())
         list.insert(Sample.backend("new", .ip("127.0.0.1", port: 9)), at: 1)
         let none = BackendOverrides()
-        supervisor.change(to: list) { _ in [none, none, BackendOverrides(drain: Self.drain), none, none] }
+        supervisor.replaceBackends(to: list) { _ in [none, none, BackendOverrides(drain: Self.drain), none, none] }
         self.expectKept(supervisor)
         let kept = supervisor.backends.map { $0.checker.map { ObjectIdentifier($0) } }
         #expect([kept[4], kept[3], kept[2], kept[0]] == checkers)
-        supervisor.change(to: Array(list.prefix(3))) { _ in nil }
+        supervisor.replaceBackends(to: Array(list.prefix(3))) { _ in nil }
         #expect(supervisor.removedCheckCounts.ejections == 1)
     }
 
@@ -81,6 +81,6 @@ struct SupervisedBackendTests {
         let list = #"backends: ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"]"#
         let after = try Sample.supervisor("\(list), health_check: {type: tcp}", previous: before)
         #expect(after.backends.map { $0.verdict?.state } == [.unchecked, .unchecked, .unchecked, .up])
-        #expect(after.backends[0].causes.first == nil)
+        #expect(after.backends[0].downCauses.primaryCause == nil)
     }
 }

@@ -54,7 +54,7 @@ import Testing
             _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
             _ = supervisor.receive(down, about: backend, from: "a")
         }
-        supervisor.shared.backends[0].streak.recordSuccess()
+        supervisor.shared.backends[0].failureStreak.recordSuccess()
         #expect(!supervisor.receive(down, about: 0, from: "b") && supervisor.receive(down, about: 1, from: "b"))
         #expect(self.states(supervisor) == [.up, .down])
     }
@@ -92,14 +92,14 @@ import Testing
         self.markDown(0, failures: 3, supervisor)
         #expect(!self.isUsable(after: .response, supervisor))
         let backend = supervisor.shared.backends[0]
-        backend.streak.recordSuccess()
+        backend.failureStreak.recordSuccess()
         for _ in 0..<5 {
             #expect(self.isUsable(after: .response, supervisor))
-            if hasPassiveHealth { _ = backend.streak.recordFailure(threshold: 5) }
+            if hasPassiveHealth { _ = backend.failureStreak.recordFailure(threshold: 5) }
             backend.requestFailed(hasPassiveHealth ? .status(503) : .timeout)
         }
         #expect(!self.isUsable(after: .response, supervisor))
-        backend.streak.recordSuccess()
+        backend.failureStreak.recordSuccess()
         #expect(self.isUsable(after: .response, supervisor))
     }
 
@@ -109,7 +109,7 @@ import Testing
         defer { supervisor.stop() }
         self.markDown(0, failures: 3, supervisor)
         for _ in 0..<3 {
-            supervisor.shared.backends[0].streak.recordSuccess()
+            supervisor.shared.backends[0].failureStreak.recordSuccess()
             #expect(self.isUsable(after: .connect, supervisor))
         }
         #expect(!self.isUsable(after: .connect, supervisor))

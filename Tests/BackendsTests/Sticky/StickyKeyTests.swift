@@ -8,11 +8,11 @@ import Testing
     private let key = StickyKey(secret: secret, pool: "api", cookie: "apus")
 
     private func sealed(_ issued: UInt32 = 1_000) -> [UInt8] {
-        self.key.seal(.init(tag: self.key.tag(of: "b1"), issued: issued))
+        self.key.seal(.init(tag: self.key.tag(of: "b1"), issuedAt: issued))
     }
 
     @Test func a_signed_cookie_round_trips() {
-        let content = StickyKey.Content(tag: self.key.tag(of: "b1"), issued: .max)
+        let content = StickyKey.Content(tag: self.key.tag(of: "b1"), issuedAt: .max)
         #expect(self.key.open(self.key.seal(content)) == content)
         #expect(self.key.tag(of: "b1") != self.key.tag(of: "b2"))
     }

@@ -50,7 +50,14 @@ import Testing
             backend.entry = entries[name]
             return backend
         }
-        return StickyTable(sticky, pool: pool, backends: list, ring: ring, isShared: isShared, previous: previous)
+        return StickyTable(
+            sticky,
+            pool: pool,
+            backendIndexByTag: list,
+            ring: ring,
+            isClustered: isShared,
+            previous: previous
+        )
     }
 
     /// Returns the session that a table reads from these Cookie headers.

@@ -26,8 +26,8 @@ import Testing
         var new = PoolCoordinator(node: "a", backends: after)
         new.inheritState(from: old, indices: [nil, 1], members: members, now: .seconds(1))
         #expect(new.policy.isCoordinated && new.policy.nodeCount == 3)
-        #expect([new.policy.reported(0), new.policy.reported(1)] == [0, 10])
-        #expect(new.policy.remaining == [0, 10])
+        #expect([new.policy.reportedPeerInFlight(0), new.policy.reportedPeerInFlight(1)] == [0, 10])
+        #expect(new.policy.estimatedPeerInFlight == [0, 10])
         // The next report counts exactly the four picks since the last one.
         let rate = new.publish(now: .seconds(2)).report.arrivalRate
         #expect(rate == 4)
@@ -41,9 +41,9 @@ import Testing
         var new = PoolCoordinator(node: "a", backends: after)
         new.inheritState(from: old, indices: after.map { _ in nil }, members: members, now: .seconds(1))
         new.refresh(now: .seconds(2))
-        #expect(new.policy.isCoordinated && new.policy.remaining == after.map { _ in 0 })
+        #expect(new.policy.isCoordinated && new.policy.estimatedPeerInFlight == after.map { _ in 0 })
         new.receive(.init(counts: [.init(backend: 8, inFlight: 3)]), from: "b", now: .seconds(2))
-        #expect(new.policy.reported(8) == 3)
+        #expect(new.policy.reportedPeerInFlight(8) == 3)
     }
 
     @Test(arguments: [1, 2, 7, 100])
@@ -52,7 +52,7 @@ import Testing
         let backends = [backend("x", load, max: max)]
         var pool = PoolCoordinator(node: "a", backends: backends)
         pool.setMembers(members)
-        let table = PickTable(algorithm: .leastConnections, backends: backends, board: pool.board)
+        let table = PickTable(algorithm: .leastConnections, backends: backends, loadTargets: pool.loadTargets)
         var random = FastGenerator(seed: 1)
         var reports = 0
         while load.inFlight < max, reports < 100 {

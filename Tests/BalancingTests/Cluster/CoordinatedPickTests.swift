@@ -31,13 +31,13 @@ import Testing
         node.receive(report, from: "node-1", at: 0)
         node.refresh(at: 0)
         _ = node.publish(at: 0)
-        let (targets, ranks) = (node.coordinator.policy.targets, node.coordinator.policy.ranks)
+        let (targets, ranks) = (node.coordinator.policy.targets, node.coordinator.policy.tieBreakRanks)
         for _ in 0..<20 {
             let tried = (0..<random.below(TriedIndices.capacity + 1)).map { _ in random.below(weights.count) }
             let inFlight = node.inFlight
             let open = weights.indices.filter { index in
                 node.backends[index].isUsable && !tried.contains(index)
-                    && inFlight[index] < Int(node.coordinator.board.reader.limit(index))
+                    && inFlight[index] < Int(node.coordinator.loadTargets.reader.limit(index))
             }
             // The score for a tie-breaking draw from 0 to 1.
             func score(_ index: Int, draw: Float) -> Float {
@@ -138,7 +138,7 @@ import Testing
         node.setMembers(["node-0", "node-1"])
         node.receive(report(Array(repeating: 0, count: count)), from: "node-1", at: 0)
         node.refresh(at: 0)
-        let ranks = node.coordinator.policy.ranks
+        let ranks = node.coordinator.policy.tieBreakRanks
         let first = ranks.indices.filter { ranks[$0] == (ranks.contains(0) ? 0 : 1) }
         let counts = node.counts(picks: 500 * first.count)
         // Allow five standard deviations among the first-ranked backends. The rest get nothing.
@@ -156,7 +156,7 @@ import Testing
         nodes.exchangeReports(at: 0)
         // With ten picks each, a node uses backends where it ranks first as long as any are free.
         for node in nodes {
-            for _ in 0..<node.coordinator.policy.ranks.count(where: { $0 == 0 }) { node.pick() }
+            for _ in 0..<node.coordinator.policy.tieBreakRanks.count(where: { $0 == 0 }) { node.pick() }
         }
         #expect(nodes.inFlight == Array(repeating: 1, count: 40))
     }

@@ -26,7 +26,7 @@ final class SimulatedNode {
         self.name = name
         self.backends = backends
         coordinator = PoolCoordinator(node: name, backends: backends)
-        table = PickTable(algorithm: algorithm, backends: backends, board: coordinator.board)
+        table = PickTable(algorithm: algorithm, backends: backends, loadTargets: coordinator.loadTargets)
         random = FastGenerator(seed: seed)
     }
 
@@ -72,7 +72,7 @@ final class SimulatedNode {
     }
 
     func end(_ backend: Int, milliseconds: Int) {
-        backends[backend].load.end(nanoseconds: UInt64(milliseconds) * 1_000_000)
+        backends[backend].load.recordCompletion(nanoseconds: UInt64(milliseconds) * 1_000_000)
     }
 
     func setMembers(_ names: [String]) {
@@ -97,8 +97,8 @@ final class SimulatedNode {
     func update(_ change: (inout [PickTable.Backend]) -> Void) {
         change(&backends)
         coordinator.setBackends(backends)
-        let board = coordinator.board
-        table = PickTable(algorithm: table.algorithm, backends: backends, reusing: table, board: board)
+        let board = coordinator.loadTargets
+        table = PickTable(algorithm: table.algorithm, backends: backends, reusing: table, loadTargets: board)
     }
 }
 

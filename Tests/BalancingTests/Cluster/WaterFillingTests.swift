@@ -13,7 +13,7 @@ import Testing
     }
 
     private func policy(_ names: [String]? = nil, members: [String] = ["a", "b", "c"]) -> WaterFilling {
-        var policy = WaterFilling(node: "a", backends: names ?? self.names)
+        var policy = WaterFilling(nodeName: "a", backends: names ?? self.names)
         policy.setMembers(members.map { WaterFilling.Member(name: $0) })
         return policy
     }
@@ -59,7 +59,7 @@ import Testing
         let mass = Float(zip(own, weights).reduce(1) { $0 + ($1.1 > 0 ? $1.0 : 0) })
         let usable = names.indices.filter { weights[$0] > 0 }
         let load = (usable.reduce(mass) { $0 + Float(counts[$1]) }) / Float(usable.count)
-        let held = counts.map { Float($0) + WaterFilling.nextRequest(at: load) }
+        let held = counts.map { Float($0) + WaterFilling.nextRequestFraction(at: load) }
         let levels = usable.filter { targets[$0] > 0 }.map { (held[$0] + targets[$0] * mass) / weights[$0] }
         guard let lowest = levels.min(), let highest = levels.max() else { return }
         #expect(highest - lowest < 0.001 * highest)
@@ -125,20 +125,20 @@ import Testing
         without.setMembers([WaterFilling.Member(name: "a"), WaterFilling.Member(name: "b")])
         with.refresh(own: own, now: .seconds(3))
         without.refresh(own: own, now: .seconds(3))
-        #expect(with.remaining == without.remaining)
+        #expect(with.estimatedPeerInFlight == without.estimatedPeerInFlight)
         #expect(with.targets == without.targets)
         with.setMembers([WaterFilling.Member(name: "a")])
-        #expect(with.remaining == names.map { _ in 0 })
-        #expect(names.indices.allSatisfy { with.reported($0) == 0 })
+        #expect(with.estimatedPeerInFlight == names.map { _ in 0 })
+        #expect(names.indices.allSatisfy { with.reportedPeerInFlight($0) == 0 })
     }
 
     @Test func restarted_member_has_no_load() {
         var policy = policy()
         policy.receive(report(names.map { _ in 5 }), from: "b", now: .zero)
         policy.receive(report(names.map { _ in 2 }), from: "c", now: .zero)
-        policy.forget("b")
-        #expect(policy.remaining == names.map { _ in 2 })
-        #expect(policy.reported(0) == 2)
+        policy.dropReports("b")
+        #expect(policy.estimatedPeerInFlight == names.map { _ in 2 })
+        #expect(policy.reportedPeerInFlight(0) == 2)
     }
 
     @Test func partial_report_refreshes_the_omitted_counts() {
@@ -147,12 +147,14 @@ import Testing
         policy.receive(report([10, 20]), from: "b", now: .zero)
         policy.refresh(own: [0, 0], now: .zero)
         policy.refresh(own: [0, 0], now: .milliseconds(100))
-        #expect(policy.remaining.allSatisfy { $0 < 9 })
+        #expect(policy.estimatedPeerInFlight.allSatisfy { $0 < 9 })
         let changes = WaterFilling.Report(counts: [.init(backend: 0, inFlight: 12)])
         policy.receive(changes, from: "b", now: .milliseconds(100))
-        for (remaining, told) in zip(policy.remaining, [Float(12), 20]) { #expect(abs(remaining - told) < 0.001) }
-        #expect(policy.reported(0) == 12)
-        #expect(policy.reported(1) == 20)
+        for (remaining, told) in zip(policy.estimatedPeerInFlight, [Float(12), 20]) {
+            #expect(abs(remaining - told) < 0.001)
+        }
+        #expect(policy.reportedPeerInFlight(0) == 12)
+        #expect(policy.reportedPeerInFlight(1) == 20)
     }
 
     @Test func reported_counts_decay_at_the_completion_rate() {
@@ -165,7 +167,7 @@ import Testing
         policy.receive(report([100, 100]), from: "b", now: .zero)
         // Advance in small steps, as in production.
         for step in 1...20 { policy.refresh(own: [0, 0], now: .milliseconds(step)) }
-        let (fast, slow) = (policy.remaining[0], policy.remaining[1])
+        let (fast, slow) = (policy.estimatedPeerInFlight[0], policy.estimatedPeerInFlight[1])
         // The prior of five exchanges at the pool mean (about 0.5 s) raises 2,000 samples of 0.01 s to 0.0112 s.
         #expect(abs(fast - 16.9) < 0.3)
         #expect(abs(slow - 98) < 0.5)
@@ -201,13 +203,13 @@ import Testing
     }
 }
 
-@Suite struct MemberRanksTests {
+@Suite struct TieBreakRanksTests {
     private let backends = (0..<300).map { "10.0.0.\($0):80" }
 
     @Test func the_nodes_of_a_cluster_stand_in_a_different_order_at_each_backend() {
         let nodes = ["a", "b", "c", "d", "e"]
         let ranks = nodes.map { node in
-            MemberRanks.ranks(of: node, among: nodes.filter { $0 != node }, backends: backends)
+            TieBreakRanks.ranks(of: node, among: nodes.filter { $0 != node }, backendNameHashes: backends)
         }
         for backend in backends.indices {
             #expect(Set(ranks.map { $0[backend] }) == [0, 1, 2, 3, 4])
@@ -217,17 +219,17 @@ import Testing
     }
 
     @Test func ranks_do_not_depend_on_the_order_in_which_members_are_named() {
-        let ranks = MemberRanks.ranks(of: "a", among: ["b", "c", "d"], backends: backends)
-        #expect(MemberRanks.ranks(of: "a", among: ["d", "b", "c"], backends: backends) == ranks)
+        let ranks = TieBreakRanks.ranks(of: "a", among: ["b", "c", "d"], backendNameHashes: backends)
+        #expect(TieBreakRanks.ranks(of: "a", among: ["d", "b", "c"], backendNameHashes: backends) == ranks)
     }
 
     @Test func draining_member_has_no_rank() {
-        var policy = WaterFilling(node: "a", backends: backends)
-        policy.setMembers([.init(name: "a"), .init(name: "b"), .init(name: "c", takesWork: false)])
+        var policy = WaterFilling(nodeName: "a", backends: backends)
+        policy.setMembers([.init(name: "a"), .init(name: "b"), .init(name: "c", acceptsWork: false)])
         #expect(policy.nodeCount == 2)
-        #expect(policy.ranks == MemberRanks.ranks(of: "a", among: ["b"], backends: backends))
+        #expect(policy.tieBreakRanks == TieBreakRanks.ranks(of: "a", among: ["b"], backendNameHashes: backends))
         policy.receive(.init(counts: [.init(backend: 0, inFlight: 3)]), from: "c", now: .zero)
-        #expect(policy.reported(0) == 3)
+        #expect(policy.reportedPeerInFlight(0) == 3)
     }
 }
 

@@ -26,11 +26,14 @@ import Testing
     }
 
     @Test func near_backends_are_determined_by_zone() {
-        #expect(ZonePlan.isNear(zones: ["a", "b", nil, "a"], own: "a") == [true, false, false, true])
-        #expect(ZonePlan.isNear(zones: ["a", "b"], own: nil) == [true, true])
-        #expect(ZonePlan.isNear(zones: ["a", "b"], own: "") == [true, true])
-        #expect(ZonePlan.isNear(zones: ["a", nil], own: "c") == [true, true], "no backend there: all are as far")
-        #expect(ZonePlan.isNear(zones: [nil, nil], own: "a") == [true, true])
+        #expect(ZoneTrafficSplit.isNear(zones: ["a", "b", nil, "a"], localZone: "a") == [true, false, false, true])
+        #expect(ZoneTrafficSplit.isNear(zones: ["a", "b"], localZone: nil) == [true, true])
+        #expect(ZoneTrafficSplit.isNear(zones: ["a", "b"], localZone: "") == [true, true])
+        #expect(
+            ZoneTrafficSplit.isNear(zones: ["a", nil], localZone: "c") == [true, true],
+            "no backend there: all are as far"
+        )
+        #expect(ZoneTrafficSplit.isNear(zones: [nil, nil], localZone: "a") == [true, true])
     }
 
     @Test(arguments: nonHashAlgorithms) func local_zone_is_preferred(algorithm: BalancingAlgorithm) {

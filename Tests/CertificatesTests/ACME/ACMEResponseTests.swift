@@ -46,7 +46,7 @@ import Testing
         var machine = ACMEOrderMachine(
             directory: MockACMEServer.directory,
             account: ACMEAccountKey(key: key, url: account),
-            goal: .init(names: ["a.test"], request: [1], order: order, challenge: .http)
+            orderRequest: .init(names: ["a.test"], request: [1], order: order, challenge: .http)
         )
         var (attempt, time, inRow) = (Attempt(end: .registered), Duration.zero, 0)
         var step = machine.resume()
@@ -237,7 +237,7 @@ import Testing
     @Test mutating func a_missing_nonce_is_reported() {
         authority.givesNonces = false
         #expect(reason(attempt(order: nil)) == "ACME server sent no nonce")
-        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.attemptsMax)
+        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.maxAttempts)
     }
 
     @Test mutating func a_closed_account_is_reported_with_its_URL() {
@@ -247,7 +247,7 @@ import Testing
         ]
         let closed = ACMEOrderMachine.Failure(
             text: "unauthorized: so it is",
-            closedAccount: "https://ca.test/account/7"
+            closedAccountURL: "https://ca.test/account/7"
         )
         #expect(attempt(order: nil).end == .failed(closed))
         authority.fixedResponses[1].answer =

@@ -15,6 +15,6 @@ import Testing
         let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
         signal(SIGCHLD, SIG_IGN)
         let trouble = DNSHook.run(hook, "present", proof)
-        #expect(trouble == "\(hook) present: status 7: no zone for \(proof.record)")
+        #expect(trouble == "\(hook) present: status 7: no zone for \(proof.txtRecordValue)")
     }
 }

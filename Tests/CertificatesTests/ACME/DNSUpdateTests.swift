@@ -62,7 +62,7 @@ import Testing
         let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
         let server = ACMESettings.DNS.Server(address: .ip("127.0.0.1", port: 53), keyName: "k", keyFile: "/k")
         func place(_ aliases: [String: String]) async -> String {
-            await DNSChallengeProvider(dns: .init(provider: .server(server)), alias: { aliases[$0] }).recordName(
+            await DNSChallengeProvider(dns: .init(provider: .server(server)), resolveCNAME: { aliases[$0] }).recordName(
                 of: proof
             )
         }

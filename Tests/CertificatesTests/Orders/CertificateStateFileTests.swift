@@ -15,7 +15,7 @@ struct CertificateStateFileTests {
     }
 
     private func record(_ subject: String) -> SharedRecord {
-        SharedRecord(subject: subject, generation: 1, rank: 0, text: "{}")
+        SharedRecord(subject: subject, generation: 1, tieBreaker: 0, text: "{}")
     }
 
     @Test("a file round-trips, is private to its owner and is read by a renamed node")

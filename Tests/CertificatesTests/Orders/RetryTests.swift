@@ -133,9 +133,9 @@ import Testing
         cluster.run(.seconds(60))
         let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
         let url = cluster.nodes[0].machine.accounts[job.authority]?.url
-        cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccount: "another"))))
+        cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: "another"))))
         #expect(cluster.nodes[0].machine.accounts[job.authority] != nil)
-        cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccount: url))))
+        cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: url))))
         #expect(cluster.nodes[0].machine.accounts[job.authority] == nil)
         // Earlier releases treat any record with a key and a URL as an account.
         #expect(cluster.nodes[0].machine.store.records[SharedAccount.subject(job.authority)]?.text == "{}")

@@ -47,7 +47,7 @@ import Testing
         #expect(agrees(cluster))
         // Orders that the dead node placed but had not yet replicated may be placed again.
         let orders = cluster.orders.values.reduce(0, +)
-        #expect(orders <= Self.names.count + 1 + CertificateStateMachine.parallelMax, "\(orders)")
+        #expect(orders <= Self.names.count + 1 + CertificateStateMachine.maxConcurrentJobs, "\(orders)")
     }
 
     @Test(arguments: seeds) func partitions_order_once_each_and_converge_after_healing(seed: UInt64) {
@@ -230,7 +230,7 @@ import Testing
         for (subject, text) in texts {
             for generation in [1, UInt64.max] {
                 var cluster = SimulatedCluster(count: 1, seed: 9, isShared: false)
-                cluster.nodes[0].disk = [.init(subject: subject, generation: generation, rank: .max, text: text)]
+                cluster.nodes[0].disk = [.init(subject: subject, generation: generation, tieBreaker: .max, text: text)]
                 cluster.broken = ["a.test"]
                 cluster.start(0, names: ["a.test"])
                 cluster.run(.seconds(30))
@@ -255,7 +255,7 @@ import Testing
     private func record(_ subject: String, _ generation: UInt64, rank: UInt64 = 0, _ text: String = "{}")
         -> SharedRecord
     {
-        SharedRecord(subject: subject, generation: generation, rank: rank, text: text)
+        SharedRecord(subject: subject, generation: generation, tieBreaker: rank, text: text)
     }
 
     @Test func records_converge_in_any_arrival_order() {
@@ -278,9 +278,9 @@ import Testing
         let question = RecordExchange.encodeRequest(having: [store.fingerprints[0]])
         let known = RecordExchange.hashes(of: question)
         #expect(known == [store.fingerprints[0]])
-        #expect(store.missing(from: known, sizeMax: 1 << 20).count == 4)
-        #expect(store.missing(from: known, sizeMax: 2_500).count == 2)
-        #expect(store.missing(from: known, sizeMax: 1).count == 1)
+        #expect(store.missingRecords(from: known, maxSize: 1 << 20).count == 4)
+        #expect(store.missingRecords(from: known, maxSize: 2_500).count == 2)
+        #expect(store.missingRecords(from: known, maxSize: 1).count == 1)
     }
 
     @Test func a_file_round_trips_and_keeps_unknown_lines() throws {

@@ -62,7 +62,9 @@ struct SimulatedCluster {
 
     init(count: Int, seed: UInt64, isShared: Bool = true) {
         state = seed &* 2 &+ 1
-        nodes = (0..<count).map { Node(machine: CertificateStateMachine(own: Self.name($0), isShared: isShared)) }
+        nodes = (0..<count).map {
+            Node(machine: CertificateStateMachine(localMemberName: Self.name($0), isShared: isShared))
+        }
     }
 
     static func name(_ index: Int) -> String { "node-\(index)" }
@@ -73,7 +75,7 @@ struct SimulatedCluster {
     }
 
     private func moment(_ node: Int) -> CertificateStateMachine.EventTime {
-        .init(monotonic: now, wall: Self.beginning + nodes[node].clockError + Int(now.components.seconds))
+        .init(monotonic: now, wallClockSeconds: Self.beginning + nodes[node].clockError + Int(now.components.seconds))
     }
 
     // MARK: Test controls
@@ -82,7 +84,7 @@ struct SimulatedCluster {
     mutating func start(_ node: Int, names: [String], settings: String = "", email: String? = nil) {
         let life = nodes[node].life + 1
         let (before, disk) = (nodes[node], nodes[node].disk)
-        nodes[node] = Node(machine: .init(own: Self.name(node), isShared: before.machine.isShared))
+        nodes[node] = Node(machine: .init(localMemberName: Self.name(node), isShared: before.machine.isShared))
         (nodes[node].life, nodes[node].side, nodes[node].clockError, nodes[node].disk) = (
             life, before.side, before.clockError, disk
         )
@@ -179,7 +181,7 @@ struct SimulatedCluster {
                     send(.event(.announced(digest, by: Self.name(node))), to: other, after: delay(1...20))
                 }
             case .pull(let name, let hashes):
-                let other = nodes.firstIndex { $0.machine.own == name } ?? node
+                let other = nodes.firstIndex { $0.machine.localMemberName == name } ?? node
                 if canReach(other, node) {
                     send(
                         .question(RecordExchange.encodeRequest(having: hashes), from: node),

@@ -18,12 +18,12 @@ import Testing
 
     @Test func an_ongoing_problem_is_logged_once_per_interval() {
         var told = RepeatedLogThrottle(interval: 60)
-        #expect(told.due(["a"], at: 0) == ["a"])
-        #expect(told.due(["a", "b"], at: 30) == ["b"])
-        #expect(told.due(["a", "b"], at: 60) == ["a"])
-        #expect(told.due([], at: 61) == [])
-        #expect(told.due(["a"], at: 62) == ["a"])
+        #expect(told.reasonsToLog(["a"], at: 0) == ["a"])
+        #expect(told.reasonsToLog(["a", "b"], at: 30) == ["b"])
+        #expect(told.reasonsToLog(["a", "b"], at: 60) == ["a"])
+        #expect(told.reasonsToLog([], at: 61) == [])
+        #expect(told.reasonsToLog(["a"], at: 62) == ["a"])
         // The clock was set back.
-        #expect(told.due(["a"], at: 10) == ["a"])
+        #expect(told.reasonsToLog(["a"], at: 10) == ["a"])
     }
 }

@@ -14,11 +14,11 @@ struct FileContentTests {
             close(descriptor)
             unlink(path)
         }
-        let sizeMax = mebibytes << 20
-        try #require(ftruncate(descriptor, sizeMax) == 0)
-        #expect(try FileContent(path: path, sizeMax: sizeMax).bytes.count == sizeMax)
-        try #require(ftruncate(descriptor, sizeMax + 1) == 0)
-        let fault = #expect(throws: TLSFileError.self) { try FileContent(path: path, sizeMax: sizeMax) }
+        let maxSize = mebibytes << 20
+        try #require(ftruncate(descriptor, maxSize) == 0)
+        #expect(try FileContent(path: path, maxSize: maxSize).bytes.count == maxSize)
+        try #require(ftruncate(descriptor, maxSize + 1) == 0)
+        let fault = #expect(throws: TLSFileError.self) { try FileContent(path: path, maxSize: maxSize) }
         #expect(fault?.description.contains("is larger than \(mebibytes) MiB;") == true)
     }
 }

@@ -30,7 +30,7 @@ struct AddressTests {
         #expect(PeerAddress(address.socketAddress) == address)
         #expect(PeerAddress(address.mappedSocketAddress) == address)
         #expect(address.mappedSocketAddress.protocol == .inet6)
-        #expect(address.text == (ip.contains(":") ? "[\(ip)]:7946" : "\(ip):7946"))
+        #expect(address.displayString == (ip.contains(":") ? "[\(ip)]:7946" : "\(ip):7946"))
     }
 
     @Test("the interface of a link-local address is kept")
@@ -101,7 +101,7 @@ struct AddressTests {
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
         let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), reason: .defaultRoute)
         let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), reason: .defaultRoute)
-        #expect(try new.keeping(old, hostAddresses: bytes).all == [self.peer(expected)])
+        #expect(try new.preferringPrevious(old, hostAddresses: bytes).allAdvertised == [self.peer(expected)])
     }
 
     @Test("both addresses are tracked separately, and a stronger reason changes the primary")
@@ -110,12 +110,20 @@ struct AddressTests {
         let (four, six, next) = (try self.peer("10.0.0.1"), try self.peer("fd00::1"), try self.peer("fd00::2"))
         let old = LocalGossipAddresses(bound: bound, advertised: four, secondary: six, reason: .defaultRoute)
         let moved = LocalGossipAddresses(bound: bound, advertised: next, secondary: four, reason: .defaultRoute)
-        #expect(moved.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [four, six])
-        #expect(moved.keeping(old, hostAddresses: [four.bytes, next.bytes]).all == [four, next])
+        #expect(
+            moved.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertised == [
+                four, six,
+            ]
+        )
+        #expect(moved.preferringPrevious(old, hostAddresses: [four.bytes, next.bytes]).allAdvertised == [four, next])
         let alone = LocalGossipAddresses(bound: bound, advertised: next, reason: .defaultRoute)
-        #expect(alone.keeping(old, hostAddresses: [next.bytes]).all == [next])
+        #expect(alone.preferringPrevious(old, hostAddresses: [next.bytes]).allAdvertised == [next])
         let better = LocalGossipAddresses(bound: bound, advertised: next, secondary: four, reason: .routeToSeed)
-        #expect(better.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [next, four])
+        #expect(
+            better.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertised == [
+                next, four,
+            ]
+        )
     }
 
     @Test("the secondary address is on the same interface and is not link-local")
@@ -129,10 +137,10 @@ struct AddressTests {
             address("eth0", "10.0.0.1"), address("eth0", "fe80::1"), address("eth0", "fd00::1"),
             address("eth1", "10.1.0.1"),
         ]
-        #expect(try HostAddress.sibling(of: self.peer("10.0.0.1"), among: host) == self.peer("fd00::1"))
-        #expect(try HostAddress.sibling(of: self.peer("fd00::1"), among: host) == self.peer("10.0.0.1"))
-        #expect(try HostAddress.sibling(of: self.peer("10.1.0.1"), among: host) == nil)
-        #expect(try HostAddress.sibling(of: self.peer("127.0.0.1"), among: host) == nil)
+        #expect(try HostAddress.otherFamilyAddress(of: self.peer("10.0.0.1"), among: host) == self.peer("fd00::1"))
+        #expect(try HostAddress.otherFamilyAddress(of: self.peer("fd00::1"), among: host) == self.peer("10.0.0.1"))
+        #expect(try HostAddress.otherFamilyAddress(of: self.peer("10.1.0.1"), among: host) == nil)
+        #expect(try HostAddress.otherFamilyAddress(of: self.peer("127.0.0.1"), among: host) == nil)
         #expect(HostAddress.all().contains { $0.bytes == [127, 0, 0, 1] })
     }
 
@@ -143,8 +151,8 @@ struct AddressTests {
             let own = try #require(try self.own(bound, advertise: "::1"))
             #expect(own.canReach(four) == reachesFour)
             #expect(own.canReach(six) == reachesSix)
-            #expect(own.versions == (reachesFour ? reachesSix ? .all : .v4 : .v6))
-            #expect((own.target(four) != nil) == reachesFour)
+            #expect(own.ipVersions == (reachesFour ? reachesSix ? .all : .v4 : .v6))
+            #expect((own.destination(four) != nil) == reachesFour)
         }
     }
 }
@@ -169,7 +177,7 @@ struct SeedTableTests {
     func usesPlaceholder() throws {
         var table = SeedTable(self.seeds)
         #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
-        #expect(table.isIncomplete)
+        #expect(table.hasUnresolvedSeeds)
         let missing = table.receive(
             .init(addresses: [.failure(Failure(text: "x")), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
@@ -181,7 +189,7 @@ struct SeedTableTests {
             now: .zero
         )
         #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2")])
-        #expect(table.isIncomplete)
+        #expect(table.hasUnresolvedSeeds)
     }
 
     @Test("addresses survive a failed lookup and follow a changed one")

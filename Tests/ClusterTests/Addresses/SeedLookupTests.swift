@@ -15,7 +15,7 @@ struct SeedLookupTests {
         _ loop: any EventLoop,
         _ find: @escaping @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult
     ) -> SeedLookup {
-        var settings = SeedLookup.Intervals()
+        var settings = SeedLookup.Options()
         settings.resolve = find
         return SeedLookup(eventLoop: loop, settings: settings)
     }

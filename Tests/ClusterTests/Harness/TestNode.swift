@@ -30,7 +30,7 @@ final class TestNode: Sendable {
 
         /// The names of the other live members.
         var others: [String] {
-            self.view?.live.map(\.identity.name).filter { $0 != self.view?.local.name } ?? []
+            self.view?.liveMembers.map(\.identity.name).filter { $0 != self.view?.local.name } ?? []
         }
 
         func state(of name: String) -> MemberState? {
@@ -59,7 +59,7 @@ final class TestNode: Sendable {
         settings.digestInterval = .milliseconds(100)
         settings.reconnectInterval = .milliseconds(100)
         settings.discoveryTimeout = .milliseconds(300)
-        settings.suspicion = .milliseconds(600) ... .milliseconds(1_500)
+        settings.suspicionTimeout = .milliseconds(600) ... .milliseconds(1_500)
         return settings
     }
 
@@ -75,7 +75,7 @@ final class TestNode: Sendable {
         stateDirectory: String? = nil,
         interval: Duration = .milliseconds(20),
         gossip: GossipSettings = TestNode.gossip,
-        lookup: SeedLookup.Intervals = SeedLookup.Intervals(),
+        lookup: SeedLookup.Options = SeedLookup.Options(),
         wallClock: @escaping @Sendable () -> UInt64 = { 1_700_000_000_000 }
     ) throws {
         self.name = name
@@ -97,7 +97,7 @@ final class TestNode: Sendable {
         let observed = self.observed
         let load = self.load
         let healthReports = self.healthReports
-        hooks.onView = { view in observed.change { $0.views.append(view) } }
+        hooks.onViewChanged = { view in observed.change { $0.views.append(view) } }
         hooks.onLoad = { member, report, _ in observed.change { $0.loads[member, default: []].append(report) } }
         hooks.onHealthReports = { member, healthReports in
             observed.change { $0.healthReports[member, default: []] += healthReports }

@@ -38,9 +38,9 @@ struct DeduplicatingLogTests {
         var log = DeduplicatingLog(recorder.logger)
         for _ in 0..<3 {
             for source in 0..<UInt8(200) {
-                log.write(.dropped(.foreign, .udp, source: [source]), .warning, "dropped", [:], now: .seconds(1))
+                log.write(.dropped(.badMagic, .udp, source: [source]), .warning, "dropped", [:], now: .seconds(1))
             }
         }
-        #expect(recorder.lines.count == DeduplicatingLog.sourcesMax + 1)
+        #expect(recorder.lines.count == DeduplicatingLog.maxSources + 1)
     }
 }

@@ -52,7 +52,7 @@ struct OverridePersisterTests {
         #expect(self.saved(directory) == self.overrides(500))
         #expect(directory.names == ["overrides-one.txt"])
         // One write for the first change, and one for all that arrived during it.
-        #expect(persister.writes == 2)
+        #expect(persister.completedWriteCount == 2)
     }
 
     @Test("waiting for a hung disk times out, and later changes are saved")

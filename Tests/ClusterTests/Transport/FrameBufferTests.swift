@@ -15,7 +15,7 @@ struct FrameBufferTests {
     func pieces(size: Int) {
         let frame = (0..<50).map { UInt8($0) }
         let bytes = Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
-        var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
+        var buffer = FrameBuffer(maxSize: 50, headerSize: 10)
         var events: [FrameBuffer.Progress] = []
         for start in stride(from: 0, to: bytes.count, by: size) {
             buffer.append(ByteBuffer(bytes: bytes[start..<min(start + size, bytes.count)]))
@@ -31,7 +31,7 @@ struct FrameBufferTests {
 
     @Test("a frame shorter than the header size is returned whole as the header")
     func short() {
-        var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
+        var buffer = FrameBuffer(maxSize: 50, headerSize: 10)
         #expect(self.progress(&buffer, [0, 0, 0, 2, 7, 8]) == .header([7, 8]))
         #expect(buffer.next() == .complete([7, 8]))
     }
@@ -41,23 +41,23 @@ struct FrameBufferTests {
         for (length, isTaken) in [([0, 0, 0, 50], true), ([0, 0, 0, 51], false), ([255, 255, 255, 255], false)]
             as [([UInt8], Bool)]
         {
-            var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
+            var buffer = FrameBuffer(maxSize: 50, headerSize: 10)
             #expect(self.progress(&buffer, Array(length[..<3])) == .incomplete)
             #expect(self.progress(&buffer, [length[3]]) == (isTaken ? .incomplete : .oversized))
         }
-        var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
+        var buffer = FrameBuffer(maxSize: 50, headerSize: 10)
         #expect(self.progress(&buffer, [0, 0, 0, 0]) == .oversized)
     }
 
     @Test("any input yields a frame as soon as it is complete, or is rejected by its length")
     func frameFuzz() async throws {
         try await checkProperty(2_000) { maker in
-            let (sizeMax, beginningSize) = (1 + maker.below(80), 1 + maker.below(40))
+            let (maxSize, beginningSize) = (1 + maker.below(80), 1 + maker.below(40))
             let frame = maker.bytes(below: 100)
             var bytes = Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
             if maker.chance(20) { bytes[maker.below(4)] = UInt8(maker.below(256)) }
             let length = bytes[..<4].reduce(0) { $0 << 8 | Int($1) }
-            var buffer = FrameBuffer(sizeMax: sizeMax, headerSize: beginningSize)
+            var buffer = FrameBuffer(maxSize: maxSize, headerSize: beginningSize)
             var (count, events) = (0, [FrameBuffer.Progress]())
             for piece in maker.randomChunks(of: bytes) {
                 buffer.append(ByteBuffer(bytes: piece))
@@ -67,7 +67,7 @@ struct FrameBufferTests {
                     events.append(event)
                     event = buffer.next()
                 }
-                let isWhole = count >= 4 && (length == 0 || length > sizeMax || count >= 4 + length)
+                let isWhole = count >= 4 && (length == 0 || length > maxSize || count >= 4 + length)
                 try #require((event != .incomplete) == isWhole)
                 guard event == .incomplete else {
                     events.append(event)
@@ -76,7 +76,7 @@ struct FrameBufferTests {
             }
             let content = Array(bytes[4...].prefix(length))
             let beginning = Array(content.prefix(beginningSize))
-            if length == 0 || length > sizeMax {
+            if length == 0 || length > maxSize {
                 try #require(events == [.oversized])
             } else if content.count == length {
                 try #require(events == [.header(beginning), .complete(content)])

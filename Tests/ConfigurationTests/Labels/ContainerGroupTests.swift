@@ -14,7 +14,7 @@ import Testing
             networks: [.init(name: "proxy", address: "172.19.0.\(created)", isShared: true)],
             ports: [80],
             isReady: true,
-            created: created
+            creationTime: created
         )
     }
 

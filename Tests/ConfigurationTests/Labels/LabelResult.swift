@@ -53,7 +53,7 @@ extension Container {
             networks: networks ?? [Network(name: "shop_default", address: "172.18.0.\(number)", isShared: true)],
             ports: ports,
             isReady: isReady,
-            created: number
+            creationTime: number
         )
     }
 }

@@ -286,7 +286,7 @@ import Testing
             networks: [.init(name: "proxy", address: "172.19.0.5", isShared: true)],
             ports: [],
             isReady: true,
-            created: 9
+            creationTime: 9
         )
         let labels = [
             "traefik.http.routers.shop.rule": "Host(`a.test`)", "traefik.http.routers.shop.middlewares": "auth@docker",
@@ -312,7 +312,14 @@ import Testing
                 "traefik.http.middlewares.auth.basicauth.users": "\(name):hash",
             ]
         }
-        let wiki = Container(name: "wiki", labels: labels("wiki"), networks: [], ports: [], isReady: false, created: 0)
+        let wiki = Container(
+            name: "wiki",
+            labels: labels("wiki"),
+            networks: [],
+            ports: [],
+            isReady: false,
+            creationTime: 0
+        )
         #expect(try LabelResult(.web(labels("shop")), wiki).fragments.contains { $0.contains("users: {shop: hash}") })
     }
 

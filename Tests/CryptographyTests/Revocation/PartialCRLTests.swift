@@ -183,7 +183,7 @@ import Testing
         #expect(!users.accepts(client, now: Self.now))
         #expect(users.accepts(try root.client(Self.good), now: Self.now))
         #expect(users.caStatuses.map { $0.nextUpdate == nil } == [true, false])
-        #expect(users.caStatuses.map(\.limitations) == [[.clients], []])
+        #expect(users.caStatuses.map(\.limitations) == [[.onlyUserCerts], []])
     }
 
     @Test func cross_signed_CAs_need_a_root() throws {

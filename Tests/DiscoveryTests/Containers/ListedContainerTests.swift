@@ -35,7 +35,7 @@ import Testing
                     networks: [.init(name: "shop_default", address: "172.18.0.2", isShared: true)],
                     ports: [80],
                     isReady: true,
-                    created: 1_766_500_000
+                    creationTime: 1_766_500_000
                 )
             ]
         )

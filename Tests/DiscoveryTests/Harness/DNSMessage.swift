@@ -6,7 +6,7 @@ struct ReceivedDNSQuery: Sendable, Hashable {
     var type: Int
     var isOverTCP: Bool
     /// The EDNS UDP payload size (RFC 6891), or 512 without EDNS.
-    var lengthMax = 512
+    var maxLength = 512
 }
 
 /// A response for the test DNS server to send.
@@ -69,8 +69,8 @@ enum DNSMessage {
         // An additional record of the type OPT follows the question: a root name, the type 41 and the length.
         let rest = query[(index + 5)...]
         let hasLength = rest.count >= 5 && Array(rest.prefix(3)) == [0, 0, 41]
-        let lengthMax = hasLength ? Int(rest[index + 8]) << 8 | Int(rest[index + 9]) : 512
-        return (ReceivedDNSQuery(name: name, type: type, isOverTCP: isOverTCP, lengthMax: lengthMax), index + 5)
+        let maxLength = hasLength ? Int(rest[index + 8]) << 8 | Int(rest[index + 9]) : 512
+        return (ReceivedDNSQuery(name: name, type: type, isOverTCP: isOverTCP, maxLength: maxLength), index + 5)
     }
 
     /// The answer to a query whose question ends at `end`; nil for no answer.

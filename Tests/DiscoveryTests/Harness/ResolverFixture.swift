@@ -31,8 +31,8 @@ final class ResolverFixture: Sendable {
         let log = systemQueries
         resolver = Resolver(
             settings,
-            hosts: "\(directory)/hosts",
-            file: "\(directory)/resolv.conf",
+            hostsFile: "\(directory)/hosts",
+            resolvConf: "\(directory)/resolv.conf",
             system: SystemLookup { name in
                 log.add(name)
                 return system(name)

@@ -18,10 +18,10 @@ struct WatchedListTests {
     private func wait(after answers: DiscoveryResult<Int>..., chance: Double = 0) -> Double {
         var lists = watched()
         for answer in answers {
-            _ = lists.begin(at: start + .seconds(100), limit: 1)
+            _ = lists.takeDueKeys(at: start + .seconds(100), limit: 1)
             _ = lists.receive(answer, for: "a", at: start, jitter: chance)
         }
-        for tenths in 0..<2_000 where lists.begin(at: start + .milliseconds(100 * tenths), limit: 1) == ["a"] {
+        for tenths in 0..<2_000 where lists.takeDueKeys(at: start + .milliseconds(100 * tenths), limit: 1) == ["a"] {
             return Double(tenths) / 10
         }
         return .infinity
@@ -50,47 +50,47 @@ struct WatchedListTests {
     @Test("limits lookups and does not repeat one in flight")
     func begun() {
         var lists = watched(["a", "b", "c"])
-        let first = lists.begin(at: start, limit: 2)
-        let second = lists.begin(at: start, limit: 2)
+        let first = lists.takeDueKeys(at: start, limit: 2)
+        let second = lists.takeDueKeys(at: start, limit: 2)
         #expect(first.count == 2)
         #expect(Set(first + second) == ["a", "b", "c"])
-        #expect(lists.begin(at: start, limit: 2) == [])
+        #expect(lists.takeDueKeys(at: start, limit: 2) == [])
         #expect(!lists.allHaveResults)
     }
 
     @Test("a connection failure advances the next lookup, down to the minimum interval")
     func hurry() {
         var lists = watched()
-        _ = lists.begin(at: start, limit: 1)
+        _ = lists.takeDueKeys(at: start, limit: 1)
         _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
         lists.refreshSoon("a", at: start + .milliseconds(100))
-        #expect(lists.begin(at: start + .milliseconds(999), limit: 1) == [])
-        #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
+        #expect(lists.takeDueKeys(at: start + .milliseconds(999), limit: 1) == [])
+        #expect(lists.takeDueKeys(at: start + .seconds(1), limit: 1) == ["a"])
         _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), jitter: 0)
         lists.refreshSoon("a", at: start + .seconds(5))
-        #expect(lists.begin(at: start + .seconds(5), limit: 1) == ["a"])
+        #expect(lists.takeDueKeys(at: start + .seconds(5), limit: 1) == ["a"])
     }
 
     @Test("a pool without backends refreshes only its empty lists early")
     func hurryEmpty() {
         var lists = watched(["a", "b"])
         lists.setRequired(["c"], for: "other", at: start)
-        _ = lists.begin(at: start, limit: 3)
+        _ = lists.takeDueKeys(at: start, limit: 3)
         _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
         let nothing = DiscoveryResult<Int>.none(reason: "", lifetime: .seconds(60))
         for key in ["b", "c"] { _ = lists.receive(nothing, for: key, at: start, jitter: 0) }
         lists.refreshEmptySoon(of: "pool", at: start)
-        #expect(lists.begin(at: start + .seconds(1), limit: 3) == ["b"])
+        #expect(lists.takeDueKeys(at: start + .seconds(1), limit: 3) == ["b"])
     }
 
     @Test("sharing a list with another pool does not delay its lookup")
     func shared() {
         var lists = watched()
-        _ = lists.begin(at: start, limit: 1)
+        _ = lists.takeDueKeys(at: start, limit: 1)
         _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
         lists.refreshSoon("a", at: start)
         lists.setRequired(["a"], for: "other", at: start)
-        #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
+        #expect(lists.takeDueKeys(at: start + .seconds(1), limit: 1) == ["a"])
     }
 
     @Test("reports each problem once")
@@ -106,22 +106,22 @@ struct WatchedListTests {
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 4) == .problem("y", kept: 1))
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 5) == nil)
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 64) == .problem("y", kept: 0), "the list has run out")
-        #expect(lists["a"]?.failures == 5)
+        #expect(lists["a"]?.failureCount == 5)
     }
 
     @Test("unused lists are retained for a while but not refreshed")
     func unused() {
         var lists = watched()
-        _ = lists.begin(at: start, limit: 1)
+        _ = lists.takeDueKeys(at: start, limit: 1)
         _ = lists.receive(.found([1], lifetime: .zero), for: "a", at: start, jitter: 0)
         lists.setRequired([], for: "pool", at: start)
         #expect(lists.allHaveResults)
-        #expect(lists.begin(at: start + .seconds(30), limit: 1) == [])
+        #expect(lists.takeDueKeys(at: start + .seconds(30), limit: 1) == [])
         lists.setRequired(["a"], for: "other", at: start + .seconds(30))
         #expect(lists["a"]?.cached.values == [1])
         #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, jitter: 0).pools == ["other"])
         lists.setRequired([], for: "other", at: start + .seconds(40))
-        _ = lists.begin(at: start + .seconds(101), limit: 1)
+        _ = lists.takeDueKeys(at: start + .seconds(101), limit: 1)
         #expect(lists["a"]?.cached.values == nil)
     }
 }

@@ -126,7 +126,7 @@ import Testing
     func usesEDNS() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
         _ = try await ResolverFixture([server]).addresses(of: "app")
-        #expect(server.asked.allSatisfy { $0.lengthMax == 1_232 })
+        #expect(server.asked.allSatisfy { $0.maxLength == 1_232 })
     }
 
     @Test func resolvesConcurrently() async throws {

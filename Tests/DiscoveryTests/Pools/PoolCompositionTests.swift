@@ -31,8 +31,8 @@ struct PoolCompositionTests {
             }
             for (name, family) in families {
                 let place = Endpoint.host(name, port: 80)
-                lists.families.setRequired([place], for: "", at: now)
-                _ = lists.families.receive(.found([family], lifetime: .zero), for: place, at: now, jitter: 0)
+                lists.addressFamilies.setRequired([place], for: "", at: now)
+                _ = lists.addressFamilies.receive(.found([family], lifetime: .zero), for: place, at: now, jitter: 0)
             }
             return lists
         }
@@ -107,7 +107,7 @@ struct PoolCompositionTests {
     func families() throws {
         var known = Known(hosts: ["app": ["fd00::1", "fd00::2", "10.0.0.1"]])
         #expect(try backends(#"["app:80"]"#, known) == ["10.0.0.1:80=app:80 10.0.0.1:80"])
-        #expect(try composed(#"["app:80"]"#, known).families == [.host("app", port: 80)])
+        #expect(try composed(#"["app:80"]"#, known).endpointsToProbe == [.host("app", port: 80)])
         known.families = ["app": .ipv6]
         #expect(
             try backends(#"["app:80"]"#, known) == [
@@ -132,7 +132,7 @@ struct PoolCompositionTests {
         let known = Known(files: ["/x": [BackendListEntry(name: "new:80", address: .host("new", port: 80))]])
         let composed = try composed(#"["app:80", {file: /x}]"#, known)
         #expect(composed.backends.map(\.name) == ["app:80"])
-        #expect(composed.hosts == ["app", "new"])
+        #expect(composed.requiredHosts == ["app", "new"])
     }
 
     @Test("SRV records provide ports, weights and backup tiers")
@@ -158,7 +158,7 @@ struct PoolCompositionTests {
         #expect(composed.backends.map(\.weight) == [3, 6, 3, 3])
         #expect(composed.backends.map(\.backup) == [1, 1, 2, 2])
         #expect(composed.backends.allSatisfy { $0.zone == "z" && $0.entry == "_http._tcp.app" })
-        #expect(composed.hosts == ["b", "c"], "the answer had the address of a")
+        #expect(composed.requiredHosts == ["b", "c"], "the answer had the address of a")
     }
 
     @Test(
@@ -208,7 +208,7 @@ struct PoolCompositionTests {
         let composed = try composed("{file: /x}", known, keys: ", health_check: {port: 1}")
         #expect(composed.backends.map(\.name) == ["a"])
         #expect(
-            composed.omitted == ["unix:/x: the pool cannot use Unix sockets", "a: duplicate backend name"]
+            composed.omittedBackends == ["unix:/x: the pool cannot use Unix sockets", "a: duplicate backend name"]
         )
     }
 
@@ -218,6 +218,6 @@ struct PoolCompositionTests {
         let composed = try composed("[{file: /x}, b:1]", Known(hosts: ["b": ["10.0.0.2"]], files: ["/x": many]))
         #expect(composed.backends.count == 4_096)
         #expect(composed.backends.first?.name == "b:1")
-        #expect(composed.omitted == ["all beyond 4096 backends"])
+        #expect(composed.omittedBackends == ["all beyond 4096 backends"])
     }
 }

@@ -153,10 +153,10 @@ struct RemoteListTests {
         server.set("- 10.0.0.1:1\n")
         let discovery = Self.discovery(server)
         let configuration = try Self.configuration()
-        #expect(discovery.unresolved(configuration).pools[0].backends == [])
+        #expect(discovery.applyWithoutLookups(configuration).pools[0].backends == [])
         discovery.apply([:])
         #expect(await discovery.apply(configuration).pools[0].backends.map(\.name) == ["10.0.0.1:1"])
-        #expect(discovery.report.map(\.failures) == [0])
+        #expect(discovery.sourceStatuses.map(\.failureCount) == [0])
     }
 
     @Test("a pool follows its list, keeps the last one and falls back to peers", .timeLimit(.minutes(3)))
@@ -178,7 +178,10 @@ struct RemoteListTests {
             await discovery.apply(try Self.configuration(keys)).pools[0].backends.map(\.name)
         }
         #expect(try await backends(", interval: 24h") == ["b:1"])
-        #expect(discovery.report.map(\.state) == [.held] && discovery.report[0].error == "connection refused")
+        #expect(
+            discovery.sourceStatuses.map(\.state) == [.held]
+                && discovery.sourceStatuses[0].error == "connection refused"
+        )
         let (changes, teller) = AsyncStream.makeStream(of: [String].self)
         let run = Task {
             await discovery.run { for pool in discovery.takeChanges() { teller.yield(pool.backends.map(\.name)) } }
@@ -187,7 +190,7 @@ struct RemoteListTests {
         // A remote list must not name local Unix sockets.
         server.set("[10.0.0.3:1, 10.0.0.4:1, \"unix:/run/x\"]")
         for await list in changes where list == ["10.0.0.3:1", "10.0.0.4:1"] { break }
-        let report = discovery.report[0]
+        let report = discovery.sourceStatuses[0]
         #expect(report.kind == .url && report.name == "http://a/x" && report.state == .current && report.count == 3)
         #expect(discovery.backends { $0 == Self.place }?.values.count == 3)
         server.set("[10.0.0.5:1]")

@@ -29,16 +29,16 @@ import Testing
 
     @Test func large_buffers_are_not_kept() {
         var pool = BufferPool()
-        pool.recycle(ByteBufferAllocator().buffer(capacity: BufferPool.capacityMax * 2))
-        #expect(pool.take().capacity <= BufferPool.capacityMax)
+        pool.recycle(ByteBufferAllocator().buffer(capacity: BufferPool.maxCapacity * 2))
+        #expect(pool.take().capacity <= BufferPool.maxCapacity)
     }
 
     @Test func spare_buffers_have_a_limit() {
         var pool = BufferPool()
-        for _ in 0..<(BufferPool.spareMax + 50) { pool.recycle(ByteBufferAllocator().buffer(capacity: 4_096)) }
+        for _ in 0..<(BufferPool.maxSpare + 50) { pool.recycle(ByteBufferAllocator().buffer(capacity: 4_096)) }
         var kept = 0
-        for _ in 0..<(BufferPool.spareMax + 50) where pool.take().capacity == 4_096 { kept += 1 }
-        #expect(kept == BufferPool.spareMax)
+        for _ in 0..<(BufferPool.maxSpare + 50) where pool.take().capacity == 4_096 { kept += 1 }
+        #expect(kept == BufferPool.maxSpare)
     }
 }
 

@@ -36,7 +36,7 @@ import Testing
             try await pair.call { socket in
                 let buffers = TLSBufferReclaimer(of: socket)
                 found.withLockedValue { $0 = script(buffers, socket) }
-                buffers.end()
+                buffers.cancelIdleCheck()
             }
         }
         return try #require(found.withLockedValue { $0 })
@@ -47,7 +47,7 @@ import Testing
             let output = Self.buffer()
             buffers.encrypted(output)
             return (0..<2).map { _ in
-                buffers.check()
+                buffers.releasePagesIfIdle()
                 return Self.lost(of: output).count
             }
         }
@@ -59,7 +59,7 @@ import Testing
             let output = Self.buffer()
             buffers.encrypted(output)
             socket.send(output)
-            for _ in 0..<3 { buffers.check() }
+            for _ in 0..<3 { buffers.releasePagesIfIdle() }
             return (socket.queuedBytes, Self.lost(of: output))
         }
         #expect(queued > 0 && lost.isEmpty)
@@ -70,7 +70,7 @@ import Testing
         let lost = try await self.play { buffers, _ in
             let input = Self.buffer(written: count)
             buffers.decrypted(input)
-            for _ in 0..<2 { buffers.check() }
+            for _ in 0..<2 { buffers.releasePagesIfIdle() }
             return Self.lost(of: input)
         }
         #expect((count..<count + Self.page).contains(lost.lowerBound))
@@ -83,7 +83,7 @@ import Testing
             buffers.decrypted(input)
             buffers.willEncrypt()
             buffers.willDecrypt()
-            for _ in 0..<2 { buffers.check() }
+            for _ in 0..<2 { buffers.releasePagesIfIdle() }
             return (Self.lost(of: output), Self.lost(of: input))
         }
         #expect(output.isEmpty && input.isEmpty)
@@ -94,7 +94,7 @@ import Testing
             [100, 100, Self.page + 1].map { written in
                 let output = Self.buffer(written: written)
                 buffers.encrypted(output)
-                for _ in 0..<2 { buffers.check() }
+                for _ in 0..<2 { buffers.releasePagesIfIdle() }
                 return !Self.lost(of: output).isEmpty
             }
         }

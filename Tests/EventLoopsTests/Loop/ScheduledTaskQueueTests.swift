@@ -33,7 +33,7 @@ import Testing
             #expect(queue.isEmpty == waiting.isEmpty)
             // A cancelled task may cause an early wake-up, but never a late one.
             let next = waiting.map { NIODeadline.uptimeNanoseconds($0.deadline) }.min()
-            #expect(next == nil ? queue.next == nil : queue.next.map { $0 <= next ?? $0 } == true)
+            #expect(next == nil ? queue.nextDeadline == nil : queue.nextDeadline.map { $0 <= next ?? $0 } == true)
         }
     }
 }

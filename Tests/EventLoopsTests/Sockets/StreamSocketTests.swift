@@ -36,18 +36,18 @@ import Testing
     func the_accept_queue_length_is_reported(host: String) async throws {
         let listener = try ListeningSocket.open(.ip(host, port: 0))
         defer { listener.close() }
-        #expect(StreamSocket.waitingConnections(in: listener.descriptor) == 0)
+        #expect(StreamSocket.acceptQueueLength(in: listener.descriptor) == 0)
         let clients = try (0..<3).map { _ in try self.bound(to: host).socket }
         defer { for client in clients { close(client) } }
         for client in clients {
             #expect(listener.localAddress.withSockAddr { connect(client, $0, socklen_t($1)) } == 0)
         }
         // The client completes the handshake slightly before the listener.
-        while StreamSocket.waitingConnections(in: listener.descriptor) != 3 {
+        while StreamSocket.acceptQueueLength(in: listener.descriptor) != 3 {
             try Task.checkCancellation()
             await Task.yield()
         }
         close(try #require(try StreamSocket.accept(from: listener.descriptor)).socket)
-        #expect(StreamSocket.waitingConnections(in: listener.descriptor) == 2)
+        #expect(StreamSocket.acceptQueueLength(in: listener.descriptor) == 2)
     }
 }

@@ -30,9 +30,9 @@ import Testing
             zone: long,
             version: String(repeating: "v", count: 64)
         )
-        record.incarnation = PayloadFormat.accusedIncarnationMax
+        record.incarnation = PayloadFormat.maxAccusedIncarnation
         let ping = Ping(sequence: .max, target: Ping.Target(nameHash: .max, epoch: .max))
-        var writer = PayloadWriter(limit: GossipSettings().payloadMax)
+        var writer = PayloadWriter(limit: GossipSettings().maxPayload)
         writer.ping(ping)
         let isIn = writer.member(record)
         #expect(isIn)
@@ -59,7 +59,7 @@ import Testing
             writer.pingRequest(request)
             writer.digest(digest, isResponse: true)
             writer.streamPing(ping.target)
-            writer.flags(.stateRequest, 5)
+            writer.transferHeader(.stateRequest, 5)
         }
         #expect(
             DecodedGossipMessage.all(payload) == [

@@ -73,7 +73,7 @@ struct HealthReportCodingTests {
         var table = HealthReportTable()
         let withUptime = [self.healthReport(1, upFor: 500), self.healthReport(2, upFor: nil)]
         _ = table.receive(withUptime, now: .seconds(1), max: 10, after: nil)
-        let fresh = table.fresh(now: .seconds(4), within: .seconds(5))
+        let fresh = table.recentReports(now: .seconds(4), within: .seconds(5))
         #expect(fresh.map(\.upForMilliseconds) == [3_500, nil])
     }
 

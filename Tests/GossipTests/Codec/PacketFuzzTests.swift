@@ -29,13 +29,13 @@ import Testing
         writer.digest(Digest(members: 1, overrides: 2), isResponse: false)
         writer.pingRequest(PingRequest(sequence: 8, target: GossipHarness.target(2), waitMilliseconds: 100))
         writer.streamPing(GossipHarness.ownTarget)
-        writer.flags(.stateRequest, 7)
+        writer.transferHeader(.stateRequest, 7)
         _ = writer.healthReports(
             [HealthReport(key: BackendKey(rawValue: 9), isUp: false, streak: 1, ageMilliseconds: 2)],
             of: GossipHarness.identity(2)
         )
-        writer.pathRequest(ConnectivityRequest(survey: 3, names: [GossipHarness.target(1).nameHash, 9]))
-        writer.pathResponse(
+        writer.connectivityRequest(ConnectivityRequest(survey: 3, names: [GossipHarness.target(1).nameHash, 9]))
+        writer.connectivityResponse(
             ConnectivityResponse(
                 isFinished: true,
                 entries: [.init(name: 9, result: ConnectivityResult(udp: true, tcp: false))]
@@ -64,8 +64,8 @@ import Testing
         case .digest(let digest, let isResponse): writer.digest(digest, isResponse: isResponse)
         case .streamPing(let target): writer.streamPing(target)
         case .healthReports(let owner, let healthReports): _ = writer.healthReports(healthReports, of: owner)
-        case .pathRequest(let request): writer.pathRequest(request)
-        case .pathResponse(let response): writer.pathResponse(response)
+        case .pathRequest(let request): writer.connectivityRequest(request)
+        case .pathResponse(let response): writer.connectivityResponse(response)
         default: return false
         }
         return true
@@ -109,13 +109,13 @@ import Testing
                     let effects = harness.step(
                         .packet(payload: payload, sender: identity, source: GossipHarness.address(index))
                     )
-                    try #require(effects.sizes.allSatisfy { $0 <= GossipSettings().payloadMax })
+                    try #require(effects.sizes.allSatisfy { $0 <= GossipSettings().maxPayload })
                     try #require(effects.count < 64)
                 }
                 harness.recorded = []
                 if round.isMultiple(of: 50) { harness.advance(.milliseconds(100)) }
             }
-            try #require(harness.machine.table.count <= GossipSettings().membersMax)
+            try #require(harness.machine.table.count <= GossipSettings().maxMembers)
             try #require(harness.machine.table.entries[0].identity == GossipHarness.own)
             try #require(harness.machine.updates.count <= 512)
         }

@@ -18,7 +18,7 @@ import Testing
     @Test func gossip_machine_ignores_peer_queries() {
         var harness = GossipHarness.running(1)
         let question = PeerQuery.payload(request: [1], settings: GossipSettings())
-        let moment = GossipTime(monotonic: harness.machine.time, wallMilliseconds: harness.machine.wall)
+        let moment = GossipTime(monotonic: harness.machine.time, wallMilliseconds: harness.machine.wallMilliseconds)
         let (response, effects) = harness.machine.respond(
             now: moment,
             request: question,

@@ -33,7 +33,7 @@ import Testing
         let (findings, time) = try survey(&network, at: 3)
         #expect(findings.members.map(\.name) == (0..<5).map { "n\($0)" })
         #expect(findings.members.allSatisfy { $0.isLive && $0.status == .responded })
-        #expect(findings.passing == 20 && findings.failures == [])
+        #expect(findings.workingPathCount == 20 && findings.failedPaths == [])
         #expect(time <= .seconds(4))
     }
 
@@ -42,13 +42,13 @@ import Testing
         // n2 can still reply to n1, as behind a stateful firewall.
         network.isTCPBlocked = { $0 == 1 && $1 == 2 }
         var findings = try survey(&network).findings
-        #expect(findings.failures == [.init(from: "n1", to: "n2", udp: true, tcp: false)])
-        #expect(findings.passing == 11)
+        #expect(findings.failedPaths == [.init(from: "n1", to: "n2", udp: true, tcp: false)])
+        #expect(findings.workingPathCount == 11)
         network.isTCPBlocked = { _, _ in false }
         network.isUDPBlocked = { $0 == 3 && $1 == 1 || $0 == 1 && $1 == 3 }
         findings = try survey(&network).findings
         #expect(
-            findings.failures == [
+            findings.failedPaths == [
                 .init(from: "n1", to: "n3", udp: false, tcp: true), .init(from: "n3", to: "n1", udp: false, tcp: true),
             ]
         )
@@ -59,8 +59,8 @@ import Testing
         network.isTCPBlocked = { $1 == 2 }
         let findings = try survey(&network).findings
         #expect(findings.members.map(\.status) == [.responded, .responded, .unreachable])
-        #expect(findings.failures.map(\.from) == ["n0", "n1"])
-        #expect(findings.failures.allSatisfy { $0.to == "n2" && $0.udp == true && $0.tcp == false })
+        #expect(findings.failedPaths.map(\.from) == ["n0", "n1"])
+        #expect(findings.failedPaths.allSatisfy { $0.to == "n2" && $0.udp == true && $0.tcp == false })
     }
 
     @Test func a_member_that_died_lately_is_looked_for_and_one_that_left_is_not() throws {
@@ -72,11 +72,11 @@ import Testing
         var findings = try survey(&network).findings
         #expect(findings.members.map(\.name) == ["n0", "n1", "n2"])
         #expect(findings.members.map(\.isLive) == [true, true, false])
-        #expect(findings.failures.map(\.to) == ["n2", "n2"])
-        network.deliver(.forget("n2"), to: 1)
+        #expect(findings.failedPaths.map(\.to) == ["n2", "n2"])
+        network.deliver(.forgetMember("n2"), to: 1)
         network.run(for: .seconds(1))
         findings = try survey(&network).findings
-        #expect(findings.members.map(\.name) == ["n0", "n1"] && findings.failures == [])
+        #expect(findings.members.map(\.name) == ["n0", "n1"] && findings.failedPaths == [])
     }
 
     @Test func a_hundred_members_are_asked_in_seconds_with_few_exchanges_at_a_time() throws {
@@ -89,7 +89,7 @@ import Testing
         }
         let findings = try #require(network.nodes[0].findings.first)
         print("figure: 100 members asked whom they reach:", try #require(time), "with", most, "exchanges at a time")
-        #expect(findings.passing == 9_900 && findings.failures == [])
+        #expect(findings.workingPathCount == 9_900 && findings.failedPaths == [])
         #expect(most <= 12)
         #expect(network.isConverged)
     }
@@ -107,17 +107,18 @@ import Testing
         for exchange in effects.exchanges {
             harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
         }
-        let end = harness.advance(.seconds(16)) { if case .surveyed = $0 { true } else { false } }
-        let findings = end.compactMap { if case .surveyed(let findings) = $0 { findings } else { nil } }.first
+        let end = harness.advance(.seconds(16)) { if case .surveyCompleted = $0 { true } else { false } }
+        let findings = end.compactMap { if case .surveyCompleted(let findings) = $0 { findings } else { nil } }.first
         #expect(try #require(findings).members.map(\.status) == [.unsupported, .responded])
-        #expect(findings?.failures == [.init(from: "own", to: "m1", udp: false, tcp: false)])
+        #expect(findings?.failedPaths == [.init(from: "own", to: "m1", udp: false, tcp: false)])
     }
 
     @Test func check_runs_once_per_survey_and_is_shared_while_running() throws {
         var harness = GossipHarness.running(3)
         func ask(_ survey: UInt64) throws -> ConnectivityResponse {
             let names = [1, 2].map { GossipHarness.target($0).nameHash } + [77]
-            let messages = harness.ask(3) { $0.pathRequest(ConnectivityRequest(survey: survey, names: names)) }.answer
+            let messages = harness.ask(3) { $0.connectivityRequest(ConnectivityRequest(survey: survey, names: names)) }
+                .answer
             let responses = messages?.compactMap { if case .pathResponse(let response) = $0 { response } else { nil } }
             return try #require(responses?.first)
         }

@@ -5,7 +5,7 @@ import Testing
 @Suite struct LimitTests {
     @Test func members_beyond_the_limit_are_rejected_and_logged_once() {
         var settings = GossipSettings()
-        settings.membersMax = 10
+        settings.maxMembers = 10
         var harness = GossipHarness(settings: settings)
         harness.step(.start(seeds: []))
         for index in 1...30 { harness.deliver(index) { $0.member(GossipHarness.record(index)) } }
@@ -15,7 +15,7 @@ import Testing
 
     @Test func oldest_dead_member_is_evicted_for_a_live_one() {
         var settings = GossipSettings()
-        settings.membersMax = 4
+        settings.maxMembers = 4
         var harness = GossipHarness(settings: settings)
         harness.step(.start(seeds: []))
         for index in 1...3 { harness.deliver(index) { $0.member(GossipHarness.record(index)) } }
@@ -33,7 +33,7 @@ import Testing
 
     @Test func malformed_payload_logs_are_rate_limited() {
         var harness = GossipHarness.running(1)
-        for _ in 0..<500 { harness.deliver(1) { $0.flags(.ping, 1) } }
+        for _ in 0..<500 { harness.deliver(1) { $0.transferHeader(.ping, 1) } }
         #expect(harness.recorded.notes.count <= 4)
         #expect(harness.recorded.notes.first == .malformed(sender: GossipHarness.identity(1)))
         // Other events are still logged.
@@ -62,7 +62,7 @@ import Testing
 
     @Test func health_reports_beyond_the_limit_are_left_out_and_logged() {
         var settings = GossipSettings()
-        settings.healthReportsMax = 5
+        settings.maxHealthReports = 5
         var harness = GossipHarness.running(1, settings: settings)
         let healthReports = (0..<9).map {
             HealthReport(key: BackendKey(rawValue: UInt64($0)), isUp: true, streak: 1, ageMilliseconds: 0)

@@ -72,7 +72,7 @@ import Testing
     @Test func relayed_load_keeps_origin_and_order_but_does_not_prove_liveness() {
         var harness = GossipHarness.running(3)
         let slot = harness.machine.table.slot(of: "m3") ?? 0
-        let heard = harness.machine.table.entries[slot].lastHeard
+        let heard = harness.machine.table.entries[slot].lastSeenAt
         harness.advance(.milliseconds(100))
         func relayed(_ sequence: UInt64, of index: Int) -> [GossipEffect] {
             let part = LoadMessage(sequence: sequence, wantsRelay: true, report: LoadReport(inFlight: 4))
@@ -80,7 +80,7 @@ import Testing
         }
         #expect(relayed(5, of: 3).loads.map(\.from) == [GossipHarness.identity(3)])
         #expect(relayed(4, of: 3).loads.isEmpty)
-        #expect(harness.machine.table.entries[slot].lastHeard == heard)
+        #expect(harness.machine.table.entries[slot].lastSeenAt == heard)
         // Load from an unknown member, a departed member or this node is ignored.
         #expect(relayed(9, of: 44).loads.isEmpty)
         harness.deliver(1) { $0.member(GossipHarness.record(3, .left, 1)) }

@@ -17,7 +17,7 @@ import Testing
 
     private static func settings(_ versions: IPVersions) -> GossipSettings {
         var settings = GossipSettings()
-        settings.versions = versions
+        settings.ipVersions = versions
         return settings
     }
 

@@ -22,7 +22,7 @@ import Testing
         var harness = GossipHarness.running(3)
         harness.advance(.seconds(1))
         harness.deliver(1) { $0.member(GossipHarness.record(2, .dead, 4, accuser: 1)) }
-        let effects = harness.step(.forget("m2"))
+        let effects = harness.step(.forgetMember("m2"))
         for index in 1...3 where index != 2 { #expect(effects.sent(to: index) == [.member(record(.left, 4))]) }
         #expect(names(harness) == ["m1", "m3", "own"])
     }
@@ -30,7 +30,7 @@ import Testing
     @Test func departed_member_gets_a_later_epoch() {
         var harness = GossipHarness.running(3)
         harness.deliver(1) { $0.member(GossipHarness.record(2, .left, 4)) }
-        let effects = harness.step(.forget("m2"))
+        let effects = harness.step(.forgetMember("m2"))
         #expect(effects.sent(to: 1) == [.member(record(.left, 0, epoch: 1))])
         #expect(names(harness) == ["m1", "m3", "own"])
     }
@@ -39,7 +39,7 @@ import Testing
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
         harness.deliver(1) { $0.member(GossipHarness.record(2, .suspect, 0, accuser: 1)) }
-        for name in ["m1", "m2", "own", "nobody"] { #expect(harness.step(.forget(name)) == []) }
+        for name in ["m1", "m2", "own", "nobody"] { #expect(harness.step(.forgetMember(name)) == []) }
         #expect(harness.state(1) == .alive && harness.state(2) == .suspect)
     }
 
@@ -53,7 +53,7 @@ import Testing
         // Late packets and transfers change nothing.
         harness.deliver(1) { $0.member(GossipHarness.record(2, state, 4)) }
         _ = harness.ask(1) { writer in
-            writer.flags(.stateRequest, 1)
+            writer.transferHeader(.stateRequest, 1)
             writer.member(GossipHarness.record(2, state, 4))
         }
         #expect(names(harness) == ["m1", "own"])
@@ -105,8 +105,8 @@ import Testing
                 }
             }
             try #require(network.run(atMost: .seconds(12), until: isKnown) != nil)
-            network.deliver(.forget("n5"), to: 2)
-            network.deliver(.forget("n6"), to: 3)
+            network.deliver(.forgetMember("n5"), to: 2)
+            network.deliver(.forgetMember("n6"), to: 3)
             #expect(network.run(atMost: .seconds(3)) { !isShown("n5")($0) && !isShown("n6")($0) } != nil)
             // A node that joins meanwhile does not learn of the removed members.
             network.run(for: .seconds(50))
@@ -131,7 +131,7 @@ import Testing
             network.isTCPBlocked = network.isUDPBlocked
             network.run(for: .seconds(15))
             #expect(network.state(of: "n4", at: 0) == .dead)
-            network.deliver(.forget("n4"), to: 0)
+            network.deliver(.forgetMember("n4"), to: 0)
             network.run(for: .seconds(seed.isMultiple(of: 2) ? 5 : 90))
             #expect(network.state(of: "n4", at: 1) == nil)
             for index in network.up { network.nodes[index].effects = [] }
@@ -151,7 +151,7 @@ import Testing
         network.deliver(.leave, to: 4)
         network.run(for: .milliseconds(500))
         network.nodes[4].isUp = false
-        network.deliver(.forget("n4"), to: 0)
+        network.deliver(.forgetMember("n4"), to: 0)
         network.run(for: .seconds(1))
         network.add("n4", seeds: [0, 1], at: 4)
         #expect(network.run(atMost: .seconds(5)) { $0.isConverged } != nil)

@@ -36,21 +36,21 @@ import Testing
         let ids = network.nodes.map(\.identity)
         let own = notes(network, of: 2)
         #expect(
-            own.contains(.blocked(.streams, with: ids[0], isEverywhere: true))
-                || own.contains(.blocked(.streams, with: ids[1], isEverywhere: true))
+            own.contains(.blocked(.tcpBlocked, with: ids[0], isEverywhere: true))
+                || own.contains(.blocked(.tcpBlocked, with: ids[1], isEverywhere: true))
         )
         #expect(own.count { if case .blocked = $0 { true } else { false } } == 1)
         #expect(own.count { if case .inboundTCPBlocked = $0 { true } else { false } } == 1)
         for index in 0..<2 {
-            #expect(notes(network, of: index) == [.blocked(.streams, with: ids[2], isEverywhere: false)])
-            let blocked = network.nodes[index].view?.members.filter { !$0.blocked.isEmpty }
-            #expect(blocked?.map(\.identity) == [ids[2]] && blocked?.first?.blocked == [.streams])
+            #expect(notes(network, of: index) == [.blocked(.tcpBlocked, with: ids[2], isEverywhere: false)])
+            let blocked = network.nodes[index].view?.members.filter { !$0.linkFailures.isEmpty }
+            #expect(blocked?.map(\.identity) == [ids[2]] && blocked?.first?.linkFailures == [.tcpBlocked])
         }
         network.isTCPBlocked = { _, _ in false }
         network.run(for: .seconds(30))
         for index in 0..<2 {
-            #expect(notes(network, of: index).last == .unblocked(.streams, with: ids[2]))
-            #expect(network.nodes[index].view?.members.allSatisfy(\.blocked.isEmpty) == true)
+            #expect(notes(network, of: index).last == .unblocked(.tcpBlocked, with: ids[2]))
+            #expect(network.nodes[index].view?.members.allSatisfy(\.linkFailures.isEmpty) == true)
         }
         #expect(notes(network, of: 2).count == 3)
     }
@@ -85,23 +85,23 @@ import Testing
 
     @Test func small_mtu_is_distinguished_from_a_firewall() {
         var network = network()
-        network.payloadMax = { $0 == 2 || $1 == 2 ? 500 : .max }
+        network.maxPayload = { $0 == 2 || $1 == 2 ? 500 : .max }
         network.run(for: .seconds(60))
         let ids = network.nodes.map(\.identity)
         for index in 0..<2 {
-            #expect(notes(network, of: index) == [.blocked(.fullPackets, with: ids[2], isEverywhere: false)])
+            #expect(notes(network, of: index) == [.blocked(.largePacketsLost, with: ids[2], isEverywhere: false)])
         }
         let own = notes(network, of: 2)
         #expect(own.count == 1)
         #expect(
-            own == [.blocked(.fullPackets, with: ids[0], isEverywhere: true)]
-                || own == [.blocked(.fullPackets, with: ids[1], isEverywhere: true)]
+            own == [.blocked(.largePacketsLost, with: ids[0], isEverywhere: true)]
+                || own == [.blocked(.largePacketsLost, with: ids[1], isEverywhere: true)]
         )
     }
 
     @Test func members_of_other_ip_versions_are_named_once() throws {
         var settings = GossipSettings()
-        settings.versions = .v4
+        settings.ipVersions = .v4
         var harness = GossipHarness.running(0, settings: settings)
         var record = GossipHarness.record(1)
         record.address = try #require(PeerAddress(bytes: [0xFD] + [UInt8](repeating: 1, count: 15), port: 7_946))
@@ -109,7 +109,7 @@ import Testing
             harness.deliver(1) { $0.member(record) }
             harness.advance(.seconds(1))
         }
-        let fault = GossipLogEvent.blocked(.otherVersion, with: GossipHarness.identity(1), isEverywhere: false)
+        let fault = GossipLogEvent.blocked(.ipVersionMismatch, with: GossipHarness.identity(1), isEverywhere: false)
         #expect(harness.recorded.notes.count { $0 == fault } == 1)
     }
 

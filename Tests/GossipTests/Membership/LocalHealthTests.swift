@@ -4,15 +4,15 @@ import Testing
 
 @Suite struct LocalHealthTests {
     @Test func the_multiplier_goes_from_one_to_eight() {
-        var health = LocalHealth(max: 8)
+        var health = LocalHealth(maxMultiplier: 8)
         #expect(health.multiplier == 1)
-        health.succeed()
+        health.recordSuccess()
         #expect(health.multiplier == 1)
-        health.fail(3)
+        health.recordFailure(3)
         #expect(health.multiplier == 4)
-        health.fail(100)
+        health.recordFailure(100)
         #expect(health.multiplier == 8)
-        health.succeed()
+        health.recordSuccess()
         #expect(health.multiplier == 7)
     }
 
@@ -51,7 +51,7 @@ import Testing
     @Test func a_sick_node_probes_less_often_and_waits_longer() {
         var healthy = GossipHarness.running(4)
         var sick = GossipHarness.running(4)
-        sick.machine.localHealth.fail(7)
+        sick.machine.localHealth.recordFailure(7)
         for harness in [0, 1] {
             for _ in 0..<500 {
                 var current = harness == 0 ? healthy : sick
@@ -61,7 +61,7 @@ import Testing
                         current.deliver(index) { $0.response(.ack, sequence: ping.sequence) }
                     }
                 }
-                if harness == 1 { current.machine.localHealth.fail(7) }
+                if harness == 1 { current.machine.localHealth.recordFailure(7) }
                 if harness == 0 { healthy = current } else { sick = current }
             }
         }
@@ -73,7 +73,7 @@ import Testing
 
     @Test func a_node_that_hears_everybody_is_well_again_soon() {
         var harness = GossipHarness.running(3)
-        harness.machine.localHealth.fail(7)
+        harness.machine.localHealth.recordFailure(7)
         #expect(harness.machine.localHealth.multiplier == 8)
         for _ in 0..<85 {
             for index in 1...3 { harness.deliver(index) { $0.pad(to: 9) } }

@@ -47,7 +47,7 @@ import Testing
         harness.deliver(1) { $0.member(younger) }
         harness.recorded = []
         harness.deliver(2) { $0.member(GossipHarness.record(3, .left, 1)) }
-        #expect(harness.recorded.views.last?.live.map(\.identity.name) == ["m1", "m2", "own"])
+        #expect(harness.recorded.views.last?.liveMembers.map(\.identity.name) == ["m1", "m2", "own"])
     }
 
     @Test func newer_node_notifies_the_older() {
@@ -193,7 +193,7 @@ import Testing
             #expect(network.nodes.map(\.view) == views)
             for node in network.nodes {
                 #expect(node.view?.members.first { $0.identity.name == "x" }?.identity == network.nodes[4].identity)
-                #expect(node.view?.live.count == 4)
+                #expect(node.view?.liveMembers.count == 4)
             }
             let taken = network.nodes[3].effects.filter { if case .nameConflict = $0 { true } else { false } }
             #expect(taken == [.nameConflict(by: network.nodes[4].identity, at: network.nodes[4].address)])

@@ -91,7 +91,7 @@ import Testing
         harness.advance(.milliseconds(250))
         let helper = try #require((2...5).first { !harness.recorded.sent(to: $0).isEmpty })
         harness.deliver(helper) { $0.response(.ack, sequence: ping.sequence) }
-        #expect(!harness.machine.probes.contains { $0.slot == harness.machine.table.slot(of: "m1") })
+        #expect(!harness.machine.probes.contains { $0.memberSlot == harness.machine.table.slot(of: "m1") })
     }
 
     @Test func an_ack_of_a_member_that_was_not_asked_counts_for_nothing() throws {

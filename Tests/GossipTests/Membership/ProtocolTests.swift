@@ -66,7 +66,7 @@ import Testing
 
     @Test func state_transfer_carries_the_protocol_number() {
         var harness = GossipHarness.running(2)
-        let (response, _) = harness.ask(1) { $0.flags(.stateRequest, 0) }
+        let (response, _) = harness.ask(1) { $0.transferHeader(.stateRequest, 0) }
         #expect(response?.first == .stateResponse([]))
         #expect(number(of: 1, in: harness) == GossipProtocol.current)
         // A request of the first release has no second byte.
@@ -86,7 +86,9 @@ import Testing
         for index in 0..<5 { network.add("n\(index)", seeds: [0]) }
         network.isUDPBlocked = { $0 == 4 || $1 == 4 }
         let time = network.run(atMost: .seconds(20)) { network in
-            network.nodes.allSatisfy { $0.view?.live.count == 5 && $0.view?.commonProtocol == GossipProtocol.current }
+            network.nodes.allSatisfy {
+                $0.view?.liveMembers.count == 5 && $0.view?.commonProtocol == GossipProtocol.current
+            }
         }
         #expect(time != nil)
     }

@@ -9,7 +9,7 @@ import Testing
         let effects = harness.deliver(1) { $0.member(GossipHarness.record(2)) }
         #expect(harness.state(2) == .alive)
         #expect(effects.notes == [.memberUp(GossipHarness.identity(2))])
-        #expect(effects.views.last?.live.map(\.identity.name) == ["m1", "m2", "own"])
+        #expect(effects.views.last?.liveMembers.map(\.identity.name) == ["m1", "m2", "own"])
     }
 
     @Test func lower_incarnation_is_ignored() {
@@ -53,7 +53,7 @@ import Testing
         #expect(harness.state(2) == .dead)
         #expect(effects.gone == [GossipHarness.identity(2)])
         #expect(effects.notes == [.memberDead(GossipHarness.identity(2))])
-        #expect(effects.views.last?.live.map(\.identity.name) == ["m1", "own"])
+        #expect(effects.views.last?.liveMembers.map(\.identity.name) == ["m1", "own"])
     }
 
     @Test(arguments: [MemberState.dead, .left], [UInt64(0), 1, 9])
@@ -65,7 +65,7 @@ import Testing
         harness.deliver(1) { $0.member(GossipHarness.record(2, .suspect, incarnation, accuser: 1)) }
         harness.deliver(1) { $0.member(GossipHarness.record(2, .alive, 0, epoch: 500)) }
         let request = harness.ask(1) { writer in
-            writer.flags(.stateRequest, 7)
+            writer.transferHeader(.stateRequest, 7)
             writer.member(GossipHarness.record(1))
             writer.member(GossipHarness.record(2, .alive, incarnation))
         }
@@ -73,7 +73,7 @@ import Testing
         #expect(harness.state(2) == state)
         #expect(
             !harness.recorded.views.contains { view in
-                view.live.contains { $0.identity.name == "m2" } && view.members.contains { $0.state == state }
+                view.liveMembers.contains { $0.identity.name == "m2" } && view.members.contains { $0.state == state }
             }
         )
     }
@@ -121,7 +121,7 @@ import Testing
         harness.advance(.seconds(1))
         harness.deliver(1) { $0.member(GossipHarness.record(2, .dead, 3)) }
         let response = harness.ask(2) { writer in
-            writer.flags(.stateRequest, 1)
+            writer.transferHeader(.stateRequest, 1)
             writer.member(GossipHarness.record(2, .alive, 4))
         }.answer
         #expect(harness.state(2) == .alive)
@@ -186,7 +186,7 @@ import Testing
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
         _ = harness.ask(1) { writer in
-            writer.flags(.stateRequest, 1)
+            writer.transferHeader(.stateRequest, 1)
             writer.member(GossipHarness.record(1))
             writer.member(GossipHarness.record(2, .dead, 0, accuser: 1))
         }

@@ -26,14 +26,14 @@ import Testing
     }
 
     @Test func the_formula_is_lifeguards() {
-        #expect(Suspicion.timeout(confirmations: 0, enough: 3, range: range) == .seconds(6))
-        #expect(Suspicion.timeout(confirmations: 3, enough: 3, range: range) == .milliseconds(1_500))
-        let one = Suspicion.timeout(confirmations: 1, enough: 3, range: range)
+        #expect(Suspicion.timeout(confirmations: 0, requiredCount: 3, range: range) == .seconds(6))
+        #expect(Suspicion.timeout(confirmations: 3, requiredCount: 3, range: range) == .milliseconds(1_500))
+        let one = Suspicion.timeout(confirmations: 1, requiredCount: 3, range: range)
         #expect(abs((one - .milliseconds(3_750)).seconds) < 0.001)
-        let two = Suspicion.timeout(confirmations: 2, enough: 3, range: range)
+        let two = Suspicion.timeout(confirmations: 2, requiredCount: 3, range: range)
         #expect(abs(two.seconds - (6 - 4.5 * 1.0986 / 1.3863)) < 0.001)
-        #expect(Suspicion.timeout(confirmations: 9, enough: 3, range: range) == .milliseconds(1_500))
-        #expect(Suspicion.timeout(confirmations: 0, enough: 0, range: range) == .milliseconds(1_500))
+        #expect(Suspicion.timeout(confirmations: 9, requiredCount: 3, range: range) == .milliseconds(1_500))
+        #expect(Suspicion.timeout(confirmations: 0, requiredCount: 0, range: range) == .milliseconds(1_500))
     }
 
     @Test func independent_accusations_shorten_the_time_to_refute() throws {
@@ -49,9 +49,9 @@ import Testing
         var harness = GossipHarness.running(8)
         harness.advance(.milliseconds(501))
         for _ in 0..<5 { harness.deliver(2) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) } }
-        #expect(harness.machine.suspicions.first?.accusers.count == 1)
+        #expect(harness.machine.suspicions.first?.accuserHashes.count == 1)
         harness.deliver(3) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 3)) }
-        #expect(harness.machine.suspicions.first?.accusers.count == 2)
+        #expect(harness.machine.suspicions.first?.accuserHashes.count == 2)
     }
 
     @Test func an_accusation_is_passed_on_with_its_accuser_until_there_are_enough() {
@@ -126,10 +126,10 @@ import Testing
         var harness = GossipHarness.running(1)
         var accusation = harness.machine.localRecord
         accusation.state = .dead
-        accusation.incarnation = PayloadFormat.accusedIncarnationMax
+        accusation.incarnation = PayloadFormat.maxAccusedIncarnation
         harness.deliver(1) { $0.member(accusation) }
         let own = harness.machine.localRecord
-        #expect(own.incarnation == PayloadFormat.accusedIncarnationMax + 1)
+        #expect(own.incarnation == PayloadFormat.maxAccusedIncarnation + 1)
         #expect(DecodedGossipMessage.all(.payload { $0.member(own) }) == [.member(own)])
         accusation.incarnation += 1
         #expect(

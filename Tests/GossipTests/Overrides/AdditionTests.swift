@@ -95,7 +95,9 @@ import Testing
         let response = harness.machine.respond(now: harness.moment, request: old, sender: GossipHarness.identity(1))
             .answer
         #expect(DecodedGossipMessage.all(try #require(response)).compactMap(\.addition).isEmpty)
-        let today = try #require(harness.ask(2) { $0.flags(.stateRequest, TransferSections.all.rawValue) }.answer)
+        let today = try #require(
+            harness.ask(2) { $0.transferHeader(.stateRequest, TransferSections.all.rawValue) }.answer
+        )
         #expect(today.compactMap(\.addition).count == 1)
     }
 
@@ -107,9 +109,9 @@ import Testing
             harness.advance(.milliseconds(50))
         }
         harness.step(.setOverride(subject, value: BackendOverride.removed, expiry: nil))
-        #expect(harness.machine.timers.updates == nil && !harness.machine.updates.isEmpty)
+        #expect(harness.machine.timers.nextUpdateRoundAt == nil && !harness.machine.updates.isEmpty)
         harness.deliver(1) { $0.load(LoadMessage(protocolNumber: 4, sequence: 100)) }
-        #expect(harness.machine.timers.updates != nil)
+        #expect(harness.machine.timers.nextUpdateRoundAt != nil)
     }
 
     @Test func unknown_operation_is_ignored() {
@@ -135,7 +137,7 @@ import Testing
 
     @Test func full_store_rejects_additions_but_evicts_tombstones() {
         var settings = GossipHarness.settings
-        settings.overridesMax = 3
+        settings.maxOverrides = 3
         var harness = GossipHarness.running(0, settings: settings)
         func decide(_ index: Int, _ value: UInt32?) -> [GossipEffect] {
             let subject = BackendOverride.Subject(pool: "web", backend: "10.0.0.\(index):80", property: .presence)

@@ -98,7 +98,7 @@ import Testing
     }
 
     @Test func fast_clock_does_not_expire_overrides_permanently() {
-        var store = OverrideStore(max: 10, retention: 1_000_000)
+        var store = OverrideStore(maxCount: 10, retention: 1_000_000)
         let made = backendOverride(1, at: 0, expiry: GossipHarness.wallStart + 5_000)
         #expect(store.store(made, wall: GossipHarness.wallStart + 9_000) == .stored)
         #expect(store.takeActive(wall: GossipHarness.wallStart + 9_000) == [])
@@ -135,7 +135,7 @@ import Testing
         harness.advance(.seconds(60))
         let payload = harness.machine.respond(
             now: harness.moment,
-            request: .payload { $0.flags(.stateRequest, TransferSections.all.rawValue) },
+            request: .payload { $0.transferHeader(.stateRequest, TransferSections.all.rawValue) },
             sender: GossipHarness.identity(1)
         ).answer
         var reader = try #require(PayloadReader(payload ?? []))
@@ -148,7 +148,7 @@ import Testing
 
     @Test func restored_overrides_spread_unless_superseded() {
         var harness = GossipHarness()
-        harness.step(.restored([backendOverride(5, at: -90_000, of: "own")]))
+        harness.step(.restoreOverrides([backendOverride(5, at: -90_000, of: "own")]))
         let effects = harness.step(.start(seeds: [GossipHarness.address(1)]))
         #expect(effects.views.last?.overrides.map(\.value) == [5])
         #expect(effects.kept == [])
@@ -156,7 +156,7 @@ import Testing
             effects.exchanges.first?.request.contains(.override(backendOverride(5, at: -90_000, of: "own"))) == true
         )
         let response = [UInt8].payload { writer in
-            writer.flags(.stateResponse, 7)
+            writer.transferHeader(.stateResponse, 7)
             writer.member(GossipHarness.record(1))
             writer.override(backendOverride(8, at: -50_000))
         }
@@ -169,7 +169,7 @@ import Testing
 
     @Test func full_store_rejects_and_logs_overrides_but_evicts_tombstones() {
         var settings = GossipSettings()
-        settings.overridesMax = 3
+        settings.maxOverrides = 3
         var harness = GossipHarness.running(0, settings: settings)
         func decide(_ index: Int, _ value: UInt32?) -> [GossipEffect] {
             harness.step(

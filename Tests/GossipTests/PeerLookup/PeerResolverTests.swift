@@ -42,8 +42,8 @@ import Testing
         )
         var reader = PayloadReader(.payload { $0.nameResponse(list, to: web) })
         _ = reader?.next()
-        #expect(reader?.nameQuestion() == web)
-        #expect(reader?.nameList() == list)
+        #expect(reader?.lookupQuestion() == web)
+        #expect(reader?.lookupResult() == list)
     }
 
     @Test func lookups_are_batched_and_the_freshest_result_wins() throws {
@@ -69,7 +69,7 @@ import Testing
             )
         }
         #expect(effects.found == [app: list(2, age: 3), web: list(9, age: 7)])
-        #expect(harness.machine.names.dueAt == nil)
+        #expect(harness.machine.peerResolver.dueAt == nil)
     }
 
     @Test func unresolved_names_go_to_more_members_up_to_the_limit() {

@@ -64,8 +64,10 @@ struct PacketSample: Equatable {
             ]
             $0.load(part)
         },
-        sample("path-request", .request) { $0.pathRequest(ConnectivityRequest(survey: 11, names: [12, 13])) },
-        sample("path-response", .response) { $0.pathResponse(ConnectivityResponse(isFinished: true, entries: paths)) },
+        sample("path-request", .request) { $0.connectivityRequest(ConnectivityRequest(survey: 11, names: [12, 13])) },
+        sample("path-response", .response) {
+            $0.connectivityResponse(ConnectivityResponse(isFinished: true, entries: paths))
+        },
         sample("name-request", .request) {
             for kind in PeerLookupResult.Question.Kind.allCases {
                 $0.nameRequest(PeerLookupResult.Question(kind, of: "app.example"))
@@ -175,7 +177,7 @@ struct PacketSample: Equatable {
 
     /// A member's full state, as `GossipMachine.state` encodes it.
     private static func state(_ kind: MessageKind, _ writer: inout PayloadWriter) {
-        writer.flags(kind, TransferSections.all.rawValue)
+        writer.transferHeader(kind, TransferSections.all.rawValue)
         for state in [MemberState.alive, .suspect] { writer.member(record(state)) }
         for backendOverride in overrides { writer.override(backendOverride) }
         _ = writer.healthReports(healthReports, of: sender)

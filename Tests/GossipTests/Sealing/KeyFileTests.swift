@@ -47,13 +47,13 @@ struct KeyFileTests {
     )
     func readsForms(text: String) throws {
         let ring = try read(text)
-        #expect(try ring.keys == [read(Self.first).sealing, read(Self.second).sealing])
+        #expect(try ring.keys == [read(Self.first).sealingKey, read(Self.second).sealingKey])
     }
 
     @Test("a key is decoded from base64")
     func readsBytes() throws {
         let ring = try read("AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
-        #expect(try ring.sealing == Support.key(0))
+        #expect(try ring.sealingKey == Support.key(0))
     }
 
     @Test("each error reports its line")
@@ -67,9 +67,9 @@ struct KeyFileTests {
             ("\n\(Self.first.dropLast())\n", [.init(line: 2, problem: .notBase64(characters: 43))]),
             ("\(Self.first) \(Self.second)", [.init(line: 1, problem: .notBase64(characters: 89))]),
             ("QUJD\n", [.init(line: 1, problem: .wrongSize(bytes: 3))]),
-            ("\(zeros)\n", [.init(line: 1, problem: .trivial)]),
+            ("\(zeros)\n", [.init(line: 1, problem: .weakKey)]),
             ("\(Self.first)\n# x\n\(Self.first)\n", [.init(line: 3, problem: .duplicate(1))]),
-            (many, [.init(line: 17, problem: .tooMany)]),
+            (many, [.init(line: 17, problem: .tooManyKeys)]),
             (
                 "QUJD\n\(Self.first)\nnot base64\n",
                 [.init(line: 1, problem: .wrongSize(bytes: 3)), .init(line: 3, problem: .notBase64(characters: 10))]
@@ -119,7 +119,7 @@ struct KeyFileTests {
             do throws(KeyFileError) {
                 let ring = try self.read(text)
                 read += 1
-                guard (1...KeyRing.keysMax).contains(ring.keys.count) else {
+                guard (1...KeyRing.maxKeys).contains(ring.keys.count) else {
                     throw KeyFileError(file: "none", issues: [])
                 }
             } catch {

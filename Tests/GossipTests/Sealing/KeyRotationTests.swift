@@ -36,7 +36,7 @@ struct KeyRotationTests {
             for node in 0..<2 {
                 sealers[node].replaceKeys(ring)
                 openers[node].replaceKeys(ring)
-                #expect(sealers[node].keyID == ring.sealing.id)
+                #expect(sealers[node].keyID == ring.sealingKey.id)
                 try exchange()
             }
         }

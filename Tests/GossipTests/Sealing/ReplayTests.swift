@@ -173,7 +173,7 @@ struct ReplayTests {
 
     @Test("a full sender table evicts the least recently seen sender")
     func boundsSenders() throws {
-        let opener = try Support.opener(sendersMax: 10)
+        let opener = try Support.opener(maxSenders: 10)
         let loud = try Support.sealer(MemberIdentity(name: "loud", epoch: 1))
         let first = try #require(loud.packet([0]))
         #expect(opener.packet(first).payload != nil)

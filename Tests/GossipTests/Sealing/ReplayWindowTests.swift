@@ -8,14 +8,14 @@ struct ReplayWindowTests {
     func beginsAnywhere(first: UInt64) {
         var window = ReplayWindow()
         #expect(window.isFresh(first))
-        window.mark(first)
+        window.markSeen(first)
         #expect(!window.isFresh(first))
     }
 
     @Test("reaches 1,024 counters back")
     func reachesBack() {
         var window = ReplayWindow()
-        window.mark(5_000)
+        window.markSeen(5_000)
         #expect(window.isFresh(5_000 - 1_023))
         #expect(!window.isFresh(5_000 - 1_024))
         #expect(!window.isFresh(0))
@@ -40,7 +40,7 @@ struct ReplayWindowTests {
             let isFresh = seen.isEmpty || counter > newest || (newest - counter < 1_024 && !seen.contains(counter))
             #expect(window.isFresh(counter) == isFresh, "counter \(counter), newest \(newest)")
             guard isFresh else { continue }
-            window.mark(counter)
+            window.markSeen(counter)
             newest = seen.isEmpty ? counter : max(newest, counter)
             seen.insert(counter)
         }

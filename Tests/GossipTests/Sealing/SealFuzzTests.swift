@@ -39,11 +39,11 @@ struct SealFuzzTests {
         let good = try #require(sealer.request(payload)).frame
         let bad = try #require(stranger.request(payload)).frame
         func precheck(_ bytes: [UInt8]) -> PacketDropReason? {
-            opener.precheck(Array(bytes.prefix(SealHeader.sizeMax)), as: .request, respondingTo: nil)
+            opener.precheck(Array(bytes.prefix(SealHeader.maxSize)), as: .request, respondingTo: nil)
         }
         #expect(precheck(good) == nil)
         #expect(precheck(bad) == .unknownKey)
-        #expect(precheck(Array("GET / HTTP/1.1".utf8) + payload) == .foreign)
+        #expect(precheck(Array("GET / HTTP/1.1".utf8) + payload) == .badMagic)
         #expect(opener.request(good).payload == payload)
         #expect(precheck(good) == .replayed)
     }

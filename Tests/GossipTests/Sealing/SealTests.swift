@@ -22,7 +22,7 @@ struct SealTests {
     func packetsHaveALimit(nameSize: Int) throws {
         let name = String(repeating: "n", count: nameSize)
         let sealer = try Support.sealer(MemberIdentity(name: name, epoch: 1))
-        let max = PacketSealer.payloadMax(name: name)
+        let max = PacketSealer.maxPayload(name: name)
         #expect(max >= 900)
         let largest = try #require(sealer.packet([UInt8](repeating: 7, count: max)))
         #expect(largest.count == 1_200)
@@ -36,7 +36,7 @@ struct SealTests {
     func framesHaveALimit() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
-        let payload = [UInt8](repeating: 1, count: Support.transferMax)
+        let payload = [UInt8](repeating: 1, count: Support.maxTransfer)
         let request = try #require(sealer.request(payload))
         #expect(opener.request(request.frame).payload == payload)
         #expect(sealer.request(payload + [UInt8](repeating: 1, count: 300)) == nil)
@@ -102,10 +102,10 @@ struct SealTests {
             bytes[index] = value
             return bytes
         }
-        #expect(opener.packet([]) == .dropped(.foreign))
-        #expect(opener.packet(Array("APUX packet of others, long enough".utf8)) == .dropped(.foreign))
+        #expect(opener.packet([]) == .dropped(.badMagic))
+        #expect(opener.packet(Array("APUX packet of others, long enough".utf8)) == .dropped(.badMagic))
         #expect(opener.packet(Array("APUS".utf8)) == .dropped(.malformed))
-        #expect(opener.packet(changed(4, to: 2)) == .dropped(.otherVersion))
+        #expect(opener.packet(changed(4, to: 2)) == .dropped(.unsupportedVersion))
         #expect(opener.packet(changed(5, to: 9)) == .dropped(.malformed))
         #expect(opener.packet(changed(10, to: 0)) == .dropped(.malformed))
         #expect(opener.packet(changed(10, to: 255)) == .dropped(.malformed))
@@ -134,7 +134,7 @@ struct SealTests {
         #expect(opener.packet(try #require(keyed.packet([1]))) == .dropped(.unknownKey))
         #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.fromSelf))
         #expect(opener.packet([UInt8](repeating: 65, count: 1_201)) == .dropped(.oversized))
-        #expect(opener.packet(Array("hello".utf8)) == .dropped(.foreign))
+        #expect(opener.packet(Array("hello".utf8)) == .dropped(.badMagic))
         #expect(opener.senderCount == 0)
         let request = try #require(sealer.request([3]))
         let mark = try #require(opener.request(request.frame).mark)

@@ -4,7 +4,7 @@ import Testing
 /// Shared helpers for the sealing tests.
 enum SealingSupport {
     static let cluster = "blue"
-    static let transferMax = 64 << 10
+    static let maxTransfer = 64 << 10
     static let sender = MemberIdentity(name: "lb-1", epoch: 1_000)
     static let receiver = MemberIdentity(name: "lb-2", epoch: 2_000)
 
@@ -23,23 +23,23 @@ enum SealingSupport {
         _ security: ClusterSecurity? = nil
     ) throws -> Sealer {
         let security = try security ?? .sealed(ring(0))
-        return Sealer(PacketSealer(local: own, cluster: cluster, security: security, transferMax: transferMax))
+        return Sealer(PacketSealer(localIdentity: own, cluster: cluster, security: security, maxTransfer: maxTransfer))
     }
 
     static func opener(
         _ own: MemberIdentity = receiver,
         cluster: String = cluster,
         _ security: ClusterSecurity? = nil,
-        sendersMax: Int = PacketOpener.sendersMax
+        maxSenders: Int = PacketOpener.maxSenders
     ) throws -> Opener {
         let security = try security ?? .sealed(ring(0))
         return Opener(
             PacketOpener(
-                local: own,
+                localIdentity: own,
                 cluster: cluster,
                 security: security,
-                transferMax: transferMax,
-                sendersMax: sendersMax
+                maxTransfer: maxTransfer,
+                maxSenders: maxSenders
             )
         )
     }
@@ -53,10 +53,10 @@ enum SealingSupport {
         var keyID: KeyID? { sealer.keyID }
 
         func replaceKeys(_ ring: KeyRing) { sealer.replaceKeys(ring) }
-        func packet(_ payload: [UInt8]) -> [UInt8]? { sealer.packet(payload) }
-        func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? { sealer.request(payload) }
+        func packet(_ payload: [UInt8]) -> [UInt8]? { sealer.sealPacket(payload) }
+        func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? { sealer.sealRequest(payload) }
         func response(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? {
-            sealer.response(payload, to: request)
+            sealer.sealResponse(payload, to: request)
         }
     }
 
@@ -69,11 +69,11 @@ enum SealingSupport {
         var senderCount: Int { opener.senderCount }
 
         func replaceKeys(_ ring: KeyRing) { opener.replaceKeys(ring) }
-        func begin(as own: MemberIdentity) { opener.begin(as: own) }
-        func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult { opener.packet(bytes, now: now) }
-        func request(_ bytes: [UInt8]) -> PacketOpenResult { opener.request(bytes) }
+        func begin(as own: MemberIdentity) { opener.restart(as: own) }
+        func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult { opener.openPacket(bytes, now: now) }
+        func request(_ bytes: [UInt8]) -> PacketOpenResult { opener.openRequest(bytes) }
         func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
-            opener.response(bytes, to: request)
+            opener.openResponse(bytes, to: request)
         }
         func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason?
         {

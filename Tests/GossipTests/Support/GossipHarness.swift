@@ -61,11 +61,11 @@ enum DecodedGossipMessage: Equatable {
         case .healthReports:
             guard let identity = reader.identity(), let healthReports = reader.healthReports() else { return nil }
             return .healthReports(identity, healthReports)
-        case .pathRequest: return reader.pathRequest().map(DecodedGossipMessage.pathRequest)
-        case .pathResponse: return reader.pathResponse().map(DecodedGossipMessage.pathResponse)
-        case .nameRequest: return reader.nameQuestion().map(DecodedGossipMessage.nameRequest)
+        case .pathRequest: return reader.connectivityRequest().map(DecodedGossipMessage.pathRequest)
+        case .pathResponse: return reader.connectivityResponse().map(DecodedGossipMessage.pathResponse)
+        case .nameRequest: return reader.lookupQuestion().map(DecodedGossipMessage.nameRequest)
         case .nameResponse:
-            guard let question = reader.nameQuestion(), let list = reader.nameList() else { return nil }
+            guard let question = reader.lookupQuestion(), let list = reader.lookupResult() else { return nil }
             return .nameResponse(question, list)
         case .peerQuery, .peerQueryResponse: return .peerQuery(reader.body, isResponse: kind == .peerQueryResponse)
         case .certificateDigest: return reader.fixed64().map(DecodedGossipMessage.certificateDigest)
@@ -123,7 +123,7 @@ struct GossipHarness {
     /// The default settings, without link checks (tested separately) or the discovery timeout.
     static let settings: GossipSettings = {
         var settings = GossipSettings()
-        settings.linkInterval = .seconds(1 << 40)
+        settings.linkCheckInterval = .seconds(1 << 40)
         settings.discoveryTimeout = .zero
         return settings
     }()
@@ -134,7 +134,7 @@ struct GossipHarness {
         seed: UInt64 = 7
     ) {
         machine = GossipMachine(
-            local: Self.own,
+            localIdentity: Self.own,
             address: Self.address(0),
             metadata: metadata,
             settings: settings,
@@ -284,7 +284,9 @@ extension [GossipEffect] {
     var notes: [GossipLogEvent] { compactMap { if case .log(let note) = $0 { note } else { nil } } }
     var views: [ClusterView] { compactMap { if case .publish(let view) = $0 { view } else { nil } } }
     var gone: [MemberIdentity] { compactMap { if case .memberGone(let identity) = $0 { identity } else { nil } } }
-    var kept: [[BackendOverride]] { compactMap { if case .persist(let overrides) = $0 { overrides } else { nil } } }
+    var kept: [[BackendOverride]] {
+        compactMap { if case .persistOverrides(let overrides) = $0 { overrides } else { nil } }
+    }
     var healthReports: [MemberIdentity: [HealthReport]] {
         reduce(into: [:]) { if case .healthReports(let from, let list) = $1 { $0[from, default: []] += list } }
     }

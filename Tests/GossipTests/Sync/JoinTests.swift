@@ -6,7 +6,7 @@ import Testing
 @Suite struct JoinTests {
     private func response(_ write: (inout PayloadWriter) -> Void = { _ in }) -> [UInt8] {
         .payload { writer in
-            writer.flags(.stateResponse, 7)
+            writer.transferHeader(.stateResponse, 7)
             writer.member(GossipHarness.record(1))
             write(&writer)
         }
@@ -29,7 +29,7 @@ import Testing
         let own = harness.machine.respond(now: harness.moment, request: [1], sender: GossipHarness.own).answer
         #expect(own != nil)
         let effects = harness.step(.exchangeEnded(id: exchange.id, response: own, sender: GossipHarness.own))
-        #expect(effects.contains(.joined) && effects.contains(.alone))
+        #expect(effects.contains(.joined) && effects.contains(.noPeersFound))
         // The address may be that of several nodes: a new connection leads to another one.
         let again = try #require(harness.advance(.seconds(2)).exchanges.first)
         #expect(again.to == GossipHarness.address(9) && again.request.first == .streamPing(.anyone))
@@ -55,7 +55,7 @@ import Testing
             #expect(asked.map(\.to) == seeds)
         }
         #expect(!harness.recorded.contains(.joined))
-        #expect(harness.recorded.count { $0 == .alone } == 1)
+        #expect(harness.recorded.count { $0 == .noPeersFound } == 1)
     }
 
     @Test func a_node_is_alone_only_when_nobody_answered_for_a_while() throws {
@@ -65,12 +65,12 @@ import Testing
         var exchange = try #require(harness.step(.start(seeds: [GossipHarness.address(9)])).exchanges.first)
         // Refused at once: the other node may be about to start.
         harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
-        #expect(!harness.recorded.contains(.alone))
+        #expect(!harness.recorded.contains(.noPeersFound))
         while harness.now < .seconds(1) {
             exchange = try #require(joining(harness.advance(.seconds(2)) { $0.isExchange }).first)
             harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
         }
-        #expect(harness.recorded.contains(.alone) && !harness.recorded.contains(.joined))
+        #expect(harness.recorded.contains(.noPeersFound) && !harness.recorded.contains(.joined))
         exchange = try #require(joining(harness.advance(.seconds(2))).first)
         harness.step(.exchangeEnded(id: exchange.id, response: response(), sender: GossipHarness.identity(1)))
         #expect(harness.recorded.contains(.joined))
@@ -106,7 +106,7 @@ import Testing
         let effects = harness.step(
             .exchangeEnded(id: asked.id, response: response(), sender: GossipHarness.identity(1))
         )
-        #expect(effects.contains(.joined) && !harness.recorded.contains(.alone))
+        #expect(effects.contains(.joined) && !harness.recorded.contains(.noPeersFound))
     }
 
     @Test func undiscovered_node_starts_a_new_cluster() {
@@ -215,7 +215,7 @@ import Testing
         var harness = GossipHarness()
         harness.step(.start(seeds: [GossipHarness.address(1)]))
         let (response, effects) = harness.ask(1) { writer in
-            writer.flags(.stateRequest, 7)
+            writer.transferHeader(.stateRequest, 7)
             writer.member(GossipHarness.record(1))
         }
         #expect(effects.contains(.joined))
@@ -235,7 +235,7 @@ import Testing
         var harness = GossipHarness()
         #expect(harness.deliver(1) { $0.member(GossipHarness.record(1)) } == [])
         #expect(harness.step(.timer) == [])
-        #expect(harness.ask(1) { $0.flags(.stateRequest, 7) }.answer == nil)
+        #expect(harness.ask(1) { $0.transferHeader(.stateRequest, 7) }.answer == nil)
     }
 
     @Test(arguments: 1...6) func nodes_may_start_in_any_order(seed: UInt64) {

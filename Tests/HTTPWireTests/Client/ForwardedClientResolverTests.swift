@@ -22,7 +22,12 @@ struct ForwardedClientResolverTests {
         let head = try #require(ParsedHead(request: text))
         var peer = RequestClient(address: peer.flatMap { IPAddress($0) }, port: 9)
         peer.trustedHeaders = trust.union(.forwarded)
-        return ForwardedClientResolver.client(head.parser, in: head.guarded.bytes, peer: peer, trusted: Self.trusted)
+        return ForwardedClientResolver.resolveClient(
+            head.parser,
+            in: head.guarded.bytes,
+            peer: peer,
+            trusted: Self.trusted
+        )
     }
 
     @Test("the scheme comes from the trusted proxy")
@@ -128,7 +133,7 @@ struct ForwardedClientResolverTests {
 
     @Test("the number of hops is limited")
     func hops() throws {
-        let chain = Array(repeating: "10.9.9.9", count: ForwardedClientResolver.hopsMax - 1).joined(separator: ", ")
+        let chain = Array(repeating: "10.9.9.9", count: ForwardedClientResolver.maxHops - 1).joined(separator: ", ")
         #expect(try client("X-Forwarded-For: 203.0.113.9, \(chain)") == "203.0.113.9")
         #expect(try client("X-Forwarded-For: 203.0.113.9, 10.8.8.8, \(chain)") == "10.8.8.8")
     }

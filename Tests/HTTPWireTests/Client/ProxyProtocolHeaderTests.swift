@@ -118,7 +118,7 @@ struct ProxyProtocolHeaderTests {
         let most = Array(repeating: UInt8(0), count: 65_535)
         #expect(
             Self.parse(Self.binary(0x21, 0x00, most))
-                == .complete(ProxyProtocolHeader(endpoints: nil), length: ProxyProtocolHeader.lengthMax)
+                == .complete(ProxyProtocolHeader(endpoints: nil), length: ProxyProtocolHeader.maxLength)
         )
         let value: [UInt8] = [0x02, 0xFF, 0xF0] + most.prefix(65_520)
         let known = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
@@ -169,8 +169,8 @@ struct ProxyProtocolHeaderTests {
         let mixed = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 1, "2001:db8::1", 80))
         #expect(text(mixed.bytes(.v1)) == "PROXY TCP6 ::ffff:192.0.2.1 2001:db8::1 1 80\r\n")
         #expect(Self.parse(mixed.bytes(.v2)) == .complete(mixed, length: 52))
-        #expect(ProxyProtocolHeader.local(.v2) == Self.signature + [0x20, 0, 0, 0])
-        #expect(text(ProxyProtocolHeader.local(.v1)) == "PROXY UNKNOWN\r\n")
+        #expect(ProxyProtocolHeader.serializeLocal(.v2) == Self.signature + [0x20, 0, 0, 0])
+        #expect(text(ProxyProtocolHeader.serializeLocal(.v1)) == "PROXY UNKNOWN\r\n")
     }
 
     @Test("mutated headers cause no out-of-bounds reads, and accepted ones round-trip")
@@ -191,7 +191,7 @@ struct ProxyProtocolHeaderTests {
             let bytes = generator.mutated(generator.element(samples), pieces: pieces)
             switch Self.parse(bytes) {
             case .complete(let header, let length):
-                try #require(length <= min(bytes.count, ProxyProtocolHeader.lengthMax))
+                try #require(length <= min(bytes.count, ProxyProtocolHeader.maxLength))
                 // Trailing bytes do not affect the result.
                 try #require(Self.parse(Array(bytes[..<length])) == .complete(header, length: length))
                 try #require(length == 0 || Self.parse(Array(bytes[..<(length - 1)])) == .incomplete)
@@ -200,7 +200,7 @@ struct ProxyProtocolHeaderTests {
                     let again = header.bytes(version)
                     try #require(Self.parse(again) == .complete(plain, length: again.count))
                 }
-            case .incomplete: try #require(bytes.count < ProxyProtocolHeader.lengthMax)
+            case .incomplete: try #require(bytes.count < ProxyProtocolHeader.maxLength)
             case .failed(let fault):
                 try #require(Self.parse(bytes + [0]) == .failed(fault), "more bytes make no header of it")
             }

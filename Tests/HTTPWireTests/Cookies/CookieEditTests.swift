@@ -49,7 +49,11 @@ struct CookieEditTests {
         let name = GuardedBytes(latin1("apus"))
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1; apus=x; b=2\r\n\r\n"))
         for lines in [[], [(name: "Cookie", value: "own=1")]] {
-            let changes = RequestChanges(headers: HeaderEdits(dropped: ["cookie"], lines: lines), host: nil, path: nil)
+            let changes = RequestChanges(
+                headers: HeaderEdits(droppedNames: ["cookie"], lines: lines),
+                host: nil,
+                path: nil
+            )
             let written = withExtendedLifetime(name) {
                 head.rewrittenRequest(cookie: untag ? .untag(name.bytes) : .remove(name.bytes), changes: changes)
             }

@@ -7,7 +7,7 @@ struct CompressionRulesTests {
     private static let rules = CompressionRules(
         codings: [.gzip],
         types: ["text/*", "application/json", "*+json"],
-        sizeMin: 1_000
+        minSize: 1_000
     )
 
     /// Applies the compression rules to a response with these header `lines`.

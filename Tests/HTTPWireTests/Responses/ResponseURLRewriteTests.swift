@@ -37,7 +37,7 @@ struct ResponseURLRewriteTests {
         passage.isSecure = isSecure
         passage.isBackendSecure = isBackendSecure
         let head = Array("HTTP/1.1 302 Found\r\nA: b\r\n\(line)\r\nC: d\r\n\r\n".utf8)
-        let changed = head.withUnsafeBytes { rewrite.head($0, of: passage) }
+        let changed = head.withUnsafeBytes { rewrite.rewriteHead($0, of: passage) }
         let lines = String(decoding: changed ?? head, as: UTF8.self).split(separator: "\r\n")
         #expect(lines.count == 4 && lines[1] == "A: b" && lines[3] == "C: d")
         return String(lines[2])
@@ -153,7 +153,7 @@ struct ResponseURLRewriteTests {
         passage.isSecure = isSecure
         let head = Array("HTTP/1.1 302 Found\r\nLocation: \(location)\r\n\r\n".utf8)
         for (scope, wanted) in [(ResponseURLRewrite.Scope.hosts, expected), (.nothing, nil)] {
-            let changed = head.withUnsafeBytes { ResponseURLRewrite(scope).head($0, of: passage) }
+            let changed = head.withUnsafeBytes { ResponseURLRewrite(scope).rewriteHead($0, of: passage) }
             let text = changed.map { String(decoding: $0, as: UTF8.self) }
             #expect(text == wanted.map { "HTTP/1.1 302 Found\r\nLocation: \($0)\r\n\r\n" })
         }

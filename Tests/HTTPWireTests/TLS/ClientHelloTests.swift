@@ -90,9 +90,9 @@ struct ClientHelloTests {
             let rest = count - Samples.message(name).count
             return Samples.message(name + [0, 21] + Samples.vector(2, [UInt8](repeating: 0, count: rest - 4)))
         }
-        let longest = padded(ClientHelloReader.lengthMax + 4)
+        let longest = padded(ClientHelloReader.maxLength + 4)
         #expect(Self.read(Samples.records(longest)) == Self.hello("a.example"))
-        #expect(Self.read(Samples.records(padded(ClientHelloReader.lengthMax + 5))) == .absent)
+        #expect(Self.read(Samples.records(padded(ClientHelloReader.maxLength + 5))) == .absent)
         #expect(Self.read(Samples.records(longest, of: 1)) == .absent)
     }
 

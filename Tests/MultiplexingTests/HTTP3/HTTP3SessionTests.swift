@@ -166,12 +166,12 @@ struct HTTP3SessionTests {
     func unacknowledged() throws {
         let stream = self.peer.sendRequest()
         let user = try #require(self.peer.streams.first)
-        self.peer.session.unacknowledgedBytes = HTTP3Configuration.unacknowledgedMax
+        self.peer.session.unacknowledgedBytes = HTTP3Configuration.maxUnacknowledged
         var most = 0
         user.changed = { [unowned peer] _ in most = max(most, peer.session.unacknowledgedBytes) }
         user.write(Array("HTTP/1.1 200 OK\r\nContent-Length: 200000\r\n\r\n".utf8) + repeatElement(0, count: 200_000))
         self.peer.exchange()
-        #expect(most == HTTP3Configuration.unacknowledgedMax + 16_384)
+        #expect(most == HTTP3Configuration.maxUnacknowledged + 16_384)
         #expect(self.peer.responses[stream]?.body.count == 200_000)
     }
 

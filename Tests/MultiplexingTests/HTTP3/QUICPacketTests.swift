@@ -15,7 +15,7 @@ struct QUICPacketTests {
 
     /// The stateless response to a datagram; empty if there is none.
     private func response(to datagram: [UInt8], _ write: (QUICPacket, UnsafeMutableRawPointer) -> Int) -> [UInt8] {
-        let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 1)
+        let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.maxSize, alignment: 1)
         defer { room.deallocate() }
         let count = datagram.withUnsafeBytes { QUICPacket($0).map { write($0, room) } } ?? 0
         return Array(UnsafeRawBufferPointer(start: room, count: count))
@@ -24,7 +24,7 @@ struct QUICPacketTests {
     @Test("IDs are unique, expose their slot, and reveal their socket group only to members")
     func ids() {
         let ids = (0..<256).map { self.keys.current.makeID(self.home, slot: $0) }
-        #expect(ids.map(\.slot) == Array(0..<256) && Set(ids.map(\.block)).count == 256)
+        #expect(ids.map(\.socketSlot) == Array(0..<256) && Set(ids.map(\.block)).count == 256)
         #expect(ids.allSatisfy { $0.kind == .client && self.keys.current.socketGroup(of: $0) == self.home })
         #expect(QUICKeys(SymmetricKey(data: [2])).current.socketGroup(of: ids[0]) != self.home)
     }
@@ -44,7 +44,7 @@ struct QUICPacketTests {
     func layout() throws {
         let bytes = self.bytes(hexadecimal: "33af72ef3bdce229e92af74b07165abbb6aa72ef")
         let id = try #require(bytes.withUnsafeBytes { ConnectionID($0) })
-        #expect(id.kind == .client && id.slot == 5 && self.keys.current.socketGroup(of: id) == self.home)
+        #expect(id.kind == .client && id.socketSlot == 5 && self.keys.current.socketGroup(of: id) == self.home)
         let reset = self.response(to: [0x40] + bytes + bytes) { $0.writeStatelessReset(to: $1, key: self.keys.current) }
         #expect(Array(reset.suffix(16)) == self.bytes(hexadecimal: "2a6c7bec592225d01d7d3bc0506da7c3"))
         let relayed = RelayedPacket(ingress: (443, 2), ecn: 1, addresses: Array(0..<48), packet: [9])
@@ -60,7 +60,9 @@ struct QUICPacketTests {
         let datagram = relayed.datagram(.returned, slot: 7, keys: self.keys)
         let rotating = QUICKeys(SymmetricKey(data: [2]), others: [SymmetricKey(data: [1])])
         #expect(datagram.withUnsafeBytes { RelayedPacket($0, keys: rotating) } == relayed)
-        #expect(datagram.withUnsafeBytes { QUICPacket($0)?.id.map { $0.kind == .returned && $0.slot == 7 } } == true)
+        #expect(
+            datagram.withUnsafeBytes { QUICPacket($0)?.id.map { $0.kind == .returned && $0.socketSlot == 7 } } == true
+        )
         for index in datagram.indices {
             var changed = datagram
             changed[index] ^= 1

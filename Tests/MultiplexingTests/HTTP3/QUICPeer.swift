@@ -116,7 +116,7 @@ final class QUICPeer {
         let timeouts: (UInt64, UInt64) = (10_000_000_000, 60_000_000_000)
         let configuration = HTTP3Configuration(
             requestLimits: limits,
-            streams: streams,
+            maxConcurrentStreams: streams,
             timeouts: timeouts,
             requestsClientCertificate: false
         )
@@ -189,7 +189,7 @@ final class QUICPeer {
             if self.session.handle != nil {
                 self.session.handleTimeout(now: self.now)
                 self.session.readComplete()
-                _ = self.session.produce(into: self, now: self.now)
+                _ = self.session.writeOutput(into: self, now: self.now)
                 self.session.dispatchEvents()
             }
             quietRounds = self.isBusy ? 0 : quietRounds + 1

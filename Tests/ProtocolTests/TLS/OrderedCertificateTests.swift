@@ -18,7 +18,7 @@ struct OrderedCertificateTests {
         let job = CertificateJob(authority: authority, name: "a.example")
         func record(_ subject: String, _ value: some Encodable) -> SharedRecord {
             let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
-            return SharedRecord(subject: subject, generation: 1, rank: 0, text: text)
+            return SharedRecord(subject: subject, generation: 1, tieBreaker: 0, text: text)
         }
         let records = [
             record(job.certificateSubject, certificate), record(SharedAccount.subject(authority), account),

@@ -68,7 +68,7 @@ struct ChangedHealthTests {
             let warmth = try await node.supervise { supervisor in
                 (0..<2).map { supervisor.slowStartFactor($0, now: supervisor.now()) }
             }
-            #expect(warmth == [1, SlowStartRamp.smallest])
+            #expect(warmth == [1, SlowStartRamp.minFactor])
         }
     }
 
@@ -99,7 +99,7 @@ struct ChangedHealthTests {
         try await DynamicPoolServer.run([], keys: keys, more: "cluster: {address: \"127.0.0.1:0\", insecure: true}") {
             node in
             #expect(try await node.client().response().hasPrefix("HTTP/1.1 503 "))
-            _ = try await node.server.controlLoop.submit { node.server.cluster.load(at: .seconds(1)) }.get()
+            _ = try await node.server.controlLoop.submit { node.server.cluster.makeLoadReport(at: .seconds(1)) }.get()
             await node.change([one.backend()])
             #expect(try await node.client().get() == "one")
             await node.change([])

@@ -204,7 +204,7 @@ private final class NamedHTTP2Server: Sendable {
         private let session = HTTP2Session(
             HTTP2Configuration(
                 requestLimits: HeadLimits(headerSize: 8_192, headerCount: 50),
-                streams: 100,
+                maxConcurrentStreams: 100,
                 supportsExtendedConnect: false
             ),
             isSecure: false,
@@ -227,7 +227,7 @@ private final class NamedHTTP2Server: Sendable {
 
         private func flush(_ channel: any Channel) {
             var bytes = ByteBuffer()
-            bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: 32_768) { self.session.produce(into: $0) }
+            bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: 32_768) { self.session.writeOutput(into: $0) }
             channel.writeAndFlush(bytes, promise: nil)
         }
 

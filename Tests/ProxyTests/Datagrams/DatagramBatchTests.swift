@@ -18,9 +18,9 @@ import Testing
         }
         #expect(DatagramSocket.stopReceiving(gone.inlet))
         // Too many segments for one call. Each is refused, which is reported on the next send.
-        #expect(batch.forward(0, ReceivedDatagrams(bytes: 1_000, segmentSize: 1), to: gone.outlet) != ECONNREFUSED)
+        #expect(batch.forward(0, ReceivedDatagrams(byteCount: 1_000, segmentSize: 1), to: gone.outlet) != ECONNREFUSED)
         // A later send from the slot includes all of its data.
-        #expect(batch.forward(0, ReceivedDatagrams(bytes: 1_000, segmentSize: 500), to: backend.outlet) == 0)
+        #expect(batch.forward(0, ReceivedDatagrams(byteCount: 1_000, segmentSize: 500), to: backend.outlet) == 0)
         #expect(backend.next() + backend.next() == sent)
     }
 }

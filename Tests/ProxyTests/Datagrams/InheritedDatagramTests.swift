@@ -63,7 +63,7 @@ import Testing
             loops: .threads(2),
             controlLoop: self.group.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
-            inherited: [InheritedSocket(name: "dns", descriptor: socket, kind: .datagram)],
+            inheritedSockets: [InheritedSocket(name: "dns", descriptor: socket, kind: .datagram)],
             seed: 1
         )
         try await server.bindListeners()

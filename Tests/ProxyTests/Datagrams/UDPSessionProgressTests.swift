@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct UDPSessionProgressTests {
     @Test func session_completes_after_the_expected_responses() {
-        var progress = UDPSessionProgress(responses: 2)
+        var progress = UDPSessionProgress(responsesPerRequest: 2)
         progress.clientSent(1, now: 0)
         #expect(progress.outstandingResponses == 2 && !progress.isComplete)
         progress.backendSent(1)
@@ -18,20 +18,20 @@ import Testing
     }
 
     @Test func session_without_a_response_count_ends_only_when_idle() {
-        var progress = UDPSessionProgress(responses: nil)
+        var progress = UDPSessionProgress(responsesPerRequest: nil)
         progress.clientSent(1, now: 0)
         progress.backendSent(5)
         #expect(progress.outstandingResponses == nil && !progress.isComplete)
     }
 
     @Test func session_with_zero_responses_completes_immediately() {
-        var progress = UDPSessionProgress(responses: 0)
+        var progress = UDPSessionProgress(responsesPerRequest: 0)
         progress.clientSent(1, now: 0)
         #expect(progress.isComplete)
     }
 
     @Test func client_is_verified_when_it_sends_after_a_response() {
-        var progress = UDPSessionProgress(responses: nil)
+        var progress = UDPSessionProgress(responsesPerRequest: nil)
         progress.clientSent(1, now: 0)
         progress.clientSent(1, now: 0)
         #expect(!progress.isVerified)
@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test func backend_is_silent_only_while_the_client_waits() {
-        var progress = UDPSessionProgress(responses: nil)
+        var progress = UDPSessionProgress(responsesPerRequest: nil)
         let second: UInt64 = 1_000_000_000
         #expect(!progress.isBackendSilent(now: 100 * second))
         progress.clientSent(1, now: 100 * second)
@@ -53,7 +53,7 @@ import Testing
         progress.backendSent(1)
         #expect(!progress.isBackendSilent(now: 200 * second))
         progress.clientSent(1, now: 200 * second)
-        progress.leftBackend()
+        progress.resetResponseTimer()
         #expect(!progress.isBackendSilent(now: 300 * second))
     }
 }

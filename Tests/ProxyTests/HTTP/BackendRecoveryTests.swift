@@ -25,7 +25,7 @@ import Testing
         try script(harness)
         harness.end()
         #expect(harness.inFlight == [0] && harness.worker.exchangeCount == 0 && harness.worker.bufferedBytes == 0)
-        #expect(harness.pool.shared.outage.waiting == 0)
+        #expect(harness.pool.shared.outage.waitingRequestCount == 0)
     }
 
     private func sendRequest(_ harness: ProxyHarness, _ method: String = "GET", body: String = "") throws
@@ -73,7 +73,7 @@ import Testing
             let clients = try (0..<20).map { try self.sendRequest(harness, $0 % 2 == 0 ? "GET" : "POST", body: "") }
             let count = self.refuse(harness, for: .milliseconds(1_500))
             #expect(20...40 ~= count)
-            #expect(clients.allSatisfy { $0.text.isEmpty } && harness.pool.shared.outage.waiting >= 19)
+            #expect(clients.allSatisfy { $0.text.isEmpty } && harness.pool.shared.outage.waitingRequestCount >= 19)
             _ = try self.serve(harness)
             #expect(clients.allSatisfy { $0.takeText().hasPrefix("HTTP/1.1 200 ") })
         }
@@ -140,7 +140,7 @@ import Testing
             let served = try self.sendRequest(harness)
             _ = try self.serve(harness)
             #expect(served.takeText().hasPrefix("HTTP/1.1 200 "))
-            for wire in harness.pool.backends[0].idle { wire.close() }
+            for wire in harness.pool.backends[0].idleConnections { wire.close() }
             harness.settle()
             let next = try self.sendRequest(harness)
             harness.refuse()
@@ -167,12 +167,12 @@ import Testing
         try self.runScript { harness in
             let supervisor = harness.server.state.withLockedValue { $0.supervisors[0] }
             let backends = supervisor.backends.map(\.configured)
-            supervisor.change(to: []) { _ in nil }
+            supervisor.replaceBackends(to: []) { _ in nil }
             harness.settle()
             let client = try self.sendRequest(harness)
             harness.advanceTime(.seconds(2))
             #expect(client.text.isEmpty && harness.connector.pendingConnects.isEmpty)
-            supervisor.change(to: backends) { _ in nil }
+            supervisor.replaceBackends(to: backends) { _ in nil }
             harness.settle()
             #expect(harness.connector.pendingConnects.count == 1)
             _ = try self.serve(harness)
@@ -198,7 +198,10 @@ import Testing
             harness.refuse()
             if isHalfClosed { client.finish() } else { client.close() }
             harness.settle()
-            #expect(harness.pool.shared.outage.waiting == 0 && client.text.hasPrefix("HTTP/1.1 502 ") == isHalfClosed)
+            #expect(
+                harness.pool.shared.outage.waitingRequestCount == 0
+                    && client.text.hasPrefix("HTTP/1.1 502 ") == isHalfClosed
+            )
         }
     }
 }

@@ -230,10 +230,10 @@ import Testing
             let second = try harness.client()
             second.send(Self.get.replacing("/a", with: "/b"))
             harness.settle()
-            #expect(harness.pool.hasWaiting && harness.connector.pendingConnects.isEmpty)
+            #expect(harness.pool.hasQueuedRequests && harness.connector.pendingConnects.isEmpty)
             backend.send(Self.ok)
             harness.settle()
-            #expect(first.takeText().hasSuffix("ok") && !harness.pool.hasWaiting)
+            #expect(first.takeText().hasSuffix("ok") && !harness.pool.hasQueuedRequests)
             #expect(backend.takeText().contains("/b"))
             backend.send(Self.ok)
             harness.settle()
@@ -248,7 +248,7 @@ import Testing
             gone.send(Self.get)
             gone.finish()
             harness.settle()
-            #expect(!harness.pool.hasWaiting && gone.isClosed && harness.worker.exchangeCount == 1)
+            #expect(!harness.pool.hasQueuedRequests && gone.isClosed && harness.worker.exchangeCount == 1)
             backend.send(Self.ok)
             harness.settle()
             #expect(harness.connector.pendingConnects.isEmpty)
@@ -345,7 +345,7 @@ import Testing
 
     @Test func body_is_not_buffered_when_the_node_budget_is_spent() throws {
         try self.runScript(", request_buffering: true") { harness in
-            harness.worker.bufferBudget.change(by: 64 << 20)
+            harness.worker.bufferBudget.adjust(by: 64 << 20)
             let client = try harness.client()
             client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nab")
             harness.settle()

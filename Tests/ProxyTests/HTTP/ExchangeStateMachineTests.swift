@@ -246,7 +246,7 @@ import Testing
         #expect(!goesElsewhere)
         if clientFinishes { machine.requestEnded() }
         #expect(machine.response == .tunnel)
-        if backendFinishes { machine.backendFinished() }
+        if backendFinishes { machine.backendHalfClosed() }
         #expect(machine.isActive && machine.request == (clientFinishes ? .complete : .tunnel))
         let end = machine.responseEnded(unreadBytes: false)
         #expect(end == .init(keepUpstream: false, downstream: clientFinishes ? .close : .linger))

@@ -37,7 +37,7 @@ import Testing
             #expect(backend.isClosed)
         }
         harness.end()
-        #expect(harness.worker.extraConnections == 0)
+        #expect(harness.worker.surplusIdleConnectionCount == 0)
     }
 
     @Test func request_on_a_pinned_connection_is_not_hedged() throws {

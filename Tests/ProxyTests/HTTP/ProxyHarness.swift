@@ -112,24 +112,24 @@ final class ProxyHarness {
 
     /// Adds the listeners, as if their sockets were open.
     private func open(_ configuration: Configuration) throws {
-        try self.server.maps.read(configuration)
+        try self.server.mapLoader.read(configuration)
         for listener in configuration.listeners {
             let slots = ListenerConcurrencyLimits(listener)
             let settings = try ListenerSettings(
                 listener,
                 fallbackHost: "127.0.0.1:80",
                 tls: nil,
-                limits: self.server.limits(slots),
-                loopIdentity: self.server.loopIdentity
+                limits: self.server.sharedResources(slots),
+                loopIdentity: self.server.cdnLoopID
             )
             self.worker.add(LoopListener(settings))
             let open = OpenListener(
                 name: listener.name,
-                configured: listener,
+                configuration: listener,
                 isInherited: false,
                 address: try SocketAddress(ipAddress: "127.0.0.1", port: 80),
                 routes: settings.routes,
-                slots: slots,
+                concurrencyLimits: slots,
                 acceptor: Acceptor()
             )
             self.server.state.withLockedValue { $0.listeners.append(open) }

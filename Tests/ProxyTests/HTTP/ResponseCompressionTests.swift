@@ -140,13 +140,16 @@ import Testing
                 backend.send("\(Self.head)Content-Length: \(size)\r\n\r\n" + String(repeating: "x", count: size))
                 _ = backend.deliver()
             }
-            #expect(harness.worker.exchangeCount >= 400 && harness.worker.compression.reservedBytes == 0)
+            #expect(harness.worker.exchangeCount >= 400 && harness.worker.compressionScheduler.reservedBytes == 0)
             harness.settle()
             for ((client, _), size) in zip(pairs, sizes) {
                 #expect(try self.payload(client) == (String(repeating: "x", count: size), true))
             }
             // No response was split across iterations, which would need a second encoder.
-            #expect(harness.worker.compression.idleEncoders.count == 1 && harness.worker.compression.reservedBytes == 0)
+            #expect(
+                harness.worker.compressionScheduler.idleEncoders.count == 1
+                    && harness.worker.compressionScheduler.reservedBytes == 0
+            )
         }
     }
 
@@ -197,7 +200,7 @@ import Testing
             let (client, backend) = try self.sendRequest(harness)
             backend.send("\(Self.head)Content-Length: 600000\r\n\r\n" + String(repeating: "a", count: 300_000))
             _ = backend.deliver()
-            let held = harness.worker.compression.reservedBytes
+            let held = harness.worker.compressionScheduler.reservedBytes
             client.close()
             harness.settle()
             #expect(harness.worker.exchangeCount == 0 && backend.isClosed && held > 0)
@@ -205,7 +208,7 @@ import Testing
             other.send("\(Self.head)Content-Length: 1100\r\n\r\n" + String(repeating: "b", count: 1_100))
             harness.settle()
             #expect(try self.payload(next).text == String(repeating: "b", count: 1_100))
-            #expect(harness.worker.compression.reservedBytes == 0)
+            #expect(harness.worker.compressionScheduler.reservedBytes == 0)
         }
     }
 
@@ -270,7 +273,7 @@ import Testing
                 String(repeating: text, count: 100),
             ]
             #expect(try self.fetch(others[change], harness).text == others[change])
-            #expect(harness.worker.compression.cache.cachedBytes == 0)
+            #expect(harness.worker.compressionScheduler.cache.cachedBytes == 0)
             #expect(try self.fetch(text, harness).text == text)
         }
     }
@@ -284,7 +287,7 @@ import Testing
             let body = "\(String(text.count, radix: 16))\r\n\(text)\r\n0\r\n\r\n"
             backend.send("\(Self.head)ETag: \"a\"\r\nTransfer-Encoding: chunked\r\n\r\n\(body)")
             _ = backend.deliver()
-            #expect(harness.worker.compression.cache.cachedBytes > 0)
+            #expect(harness.worker.compressionScheduler.cache.cachedBytes > 0)
             #expect(
                 (CompressedBody.maxCachedChunkSize..<2 * CompressedBody.maxCachedChunkSize).contains(client.bytes.count)
             )
@@ -303,7 +306,7 @@ import Testing
                 backend.close()
                 harness.settle()
             }
-            #expect(harness.worker.compression.cache.cachedBytes == 0)
+            #expect(harness.worker.compressionScheduler.cache.cachedBytes == 0)
         }
     }
 
@@ -312,7 +315,7 @@ import Testing
         for key in 0..<40 {
             #expect(!store.beginRecording(of: key) && store.beginRecording(of: key))
             let body = CompressionCache.Body()
-            body.plain = ByteBuffer(repeating: 0, count: CompressionCache.maxBodySize)
+            body.uncompressed = ByteBuffer(repeating: 0, count: CompressionCache.maxBodySize)
             store.endRecording(of: key, as: body)
             #expect(store.cachedBytes <= CompressionCache.maxCachedBytes && store.body(at: 0) != nil)
         }

@@ -35,7 +35,7 @@ import Testing
 
     @Test(arguments: 1...5)
     func attempt_limit_follows_the_rules(attempts: Int) {
-        var machine = self.machine { $0.attemptsMax = attempts }
+        var machine = self.machine { $0.maxAttempts = attempts }
         for attempt in 1...attempts {
             machine.connecting()
             machine.attached(reused: false)
@@ -47,7 +47,7 @@ import Testing
 
     @Test func a_stale_connection_costs_no_attempt() {
         var machine = self.machine {
-            $0.attemptsMax = 1
+            $0.maxAttempts = 1
             $0.onReset = false
         }
         machine.attached(reused: true)
@@ -84,7 +84,7 @@ import Testing
     @Test func a_post_reaches_a_second_backend_only_where_the_rules_allow_it() {
         for isAllowed in [false, true] {
             var machine = self.machine(idempotent: false) { $0.includesNonIdempotent = isAllowed }
-            #expect(machine.isRepeatable == isAllowed)
+            #expect(machine.isTreatedAsIdempotent == isAllowed)
             machine.attached(reused: false)
             #expect(machine.canFailOver == isAllowed)
             #expect(
@@ -114,7 +114,7 @@ import Testing
     }
 
     @Test func falling_back_to_an_earlier_attempt_is_not_a_new_attempt() {
-        var machine = self.machine { $0.attemptsMax = 2 }
+        var machine = self.machine { $0.maxAttempts = 2 }
         machine.attached(reused: true)
         machine.detached()
         machine.connecting()
@@ -126,13 +126,13 @@ import Testing
 
     @Test func next_request_resets_to_the_default_rules() {
         var machine = self.machine(idempotent: false) {
-            $0.attemptsMax = 1
+            $0.maxAttempts = 1
             $0.includesNonIdempotent = true
             $0.retriesOnStatusOrTimeout = true
         }
         machine.aborted()
         machine.requestBegan(isIdempotent: false, hasBody: false, keepAlive: true, isHTTP10: false)
-        #expect(machine.rules == RetryRules() && !machine.isRepeatable)
+        #expect(machine.retryRules == RetryRules() && !machine.isTreatedAsIdempotent)
     }
 
     @Test func a_plan_follows_from_the_configuration() {
@@ -142,7 +142,7 @@ import Testing
         retries.attempts = 2
         retries.includesNonIdempotent = true
         let plan = RetryPolicy(retries)
-        #expect(plan.rules.retriesOnStatusOrTimeout && plan.rules.includesNonIdempotent && plan.rules.attemptsMax == 2)
+        #expect(plan.rules.retriesOnStatusOrTimeout && plan.rules.includesNonIdempotent && plan.rules.maxAttempts == 2)
         #expect([200, 429, 500, 502, 503, 504].filter(plan.isRetriable(status:)) == [502, 503])
         retries.statuses = []
         retries.perTryTimeout = .milliseconds(20)

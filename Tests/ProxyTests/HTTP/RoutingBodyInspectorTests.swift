@@ -8,7 +8,13 @@ import Testing
     private func inspector(_ framing: RequestFraming, limit: Int = 10) -> RoutingBodyInspector {
         let limits = HeadLimits(headerSize: 1_024, headerCount: 10)
         let head = ByteBuffer(string: "head")
-        return RoutingBodyInspector(head: head, headLimits: limits, framing: framing, limit: limit, routingCost: 0)
+        return RoutingBodyInspector(
+            head: head,
+            headLimits: limits,
+            framing: framing,
+            maxPayloadBytes: limit,
+            routingCost: 0
+        )
     }
 
     @Test(arguments: ["3\r\nabc\r\n4;x=y\r\ndefg\r\n0\r\nT: 1\r\n\r\nGET /next", "7\r\nabcdefg\r\n0\r\n\r\n"])

@@ -12,7 +12,7 @@ import Testing
         machine.setLimit(to: 2)
         #expect(!machine.hasCapacity)
         #expect(machine.streamEnded(keepsIdle: true) == .none)
-        #expect(machine.hasCapacity && machine.isUsed)
+        #expect(machine.hasCapacity && machine.hasServedStream)
         // A backend that allows more changes nothing.
         machine.setLimit(to: 100)
         machine.streamBegan()
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test func connectionClosesWhenStreamIDsRunOut() {
-        var machine = UpstreamHTTP2StateMachine(maxStreams: 3, streamsLeft: 2)
+        var machine = UpstreamHTTP2StateMachine(maxStreams: 3, remainingStreamIDs: 2)
         machine.opened()
         machine.streamBegan()
         #expect(machine.streamEnded(keepsIdle: true) == .keep)
@@ -66,7 +66,7 @@ import Testing
         func room(most: Int, lastLimit: Int? = nil) -> Int {
             var machine = UpstreamHTTP2StateMachine(maxStreams: most, lastLimit: lastLimit)
             while machine.hasCapacity { machine.streamBegan() }
-            return machine.streams
+            return machine.streamCount
         }
         #expect(room(most: 50) == 50)
         #expect(room(most: 50, lastLimit: 2) == 2)

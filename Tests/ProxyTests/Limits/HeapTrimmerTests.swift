@@ -10,19 +10,19 @@ import Testing
     @Test func heap_is_trimmed_when_memory_stays_unused() {
         var policy = HeapTrimPolicy()
         #expect(
-            [Self.much, 0, Self.much, Self.much - 1, Self.much].map { policy.isDue(idle: $0) }
+            [Self.much, 0, Self.much, Self.much - 1, Self.much].map { policy.shouldTrim(idle: $0) }
                 == [Bool](repeating: false, count: 5)
         )
-        let isDue = policy.isDue(idle: Self.much)
+        let isDue = policy.shouldTrim(idle: Self.much)
         #expect(isDue)
     }
 
     @Test func untrimmable_memory_is_not_retried() {
         var policy = HeapTrimPolicy()
         policy.didTrim(leaving: 2 * Self.much)
-        #expect((0..<9).map { _ in policy.isDue(idle: 2 * Self.much) }.allSatisfy { !$0 })
+        #expect((0..<9).map { _ in policy.shouldTrim(idle: 2 * Self.much) }.allSatisfy { !$0 })
         // Some of it was used in between, and is free again.
-        let checks = [Self.much, 2 * Self.much, 2 * Self.much].map { policy.isDue(idle: $0) }
+        let checks = [Self.much, 2 * Self.much, 2 * Self.much].map { policy.shouldTrim(idle: $0) }
         #expect(checks == [false, false, true])
     }
 

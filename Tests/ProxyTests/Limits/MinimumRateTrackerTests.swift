@@ -7,7 +7,7 @@ import Testing
 
     /// Simulates a client that stalls for ten seconds before each chunk.
     private func tracker(_ parts: Int) -> MinimumRateTracker {
-        var tracker = MinimumRateTracker(rate: 100, grace: 30 * Self.second)
+        var tracker = MinimumRateTracker(rate: 100, gracePeriod: 30 * Self.second)
         for part in 0..<parts {
             let now = UInt64(part) * 10 * Self.second
             tracker.waitEnded(now: now)
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func time_spent_waiting_for_the_backend_does_not_count() {
-        var tracker = MinimumRateTracker(rate: 100, grace: Self.second)
+        var tracker = MinimumRateTracker(rate: 100, gracePeriod: Self.second)
         tracker.waitBegan(now: 0)
         tracker.waitEnded(now: Self.second)
         // The backend is slow.

@@ -34,7 +34,7 @@ import Testing
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loops: .init(publish: { _ in }, wakeQueuedRequests: { offers.count += 1 })
+            loopCallbacks: .init(publish: { _ in }, wakeQueuedRequests: { offers.count += 1 })
         )
     }
 
@@ -103,13 +103,13 @@ import Testing
         for backend in pool.backends { tried.insert(backend) }
         #expect(self.pickResult(pool, tried: tried) == "none")
         #expect(self.pickResult(pool, at: pool.backends[1], tried: tried) == "none")
-        #expect(supervisor.shared.slots?.count == 0)
+        #expect(supervisor.shared.requestSlots?.count == 0)
     }
 
     @Test func limit_accounts_for_other_members_requests() throws {
         let offers = Offers()
         let supervisor = try self.supervisor("max_connections: 10", offers: offers)
-        let slots = try #require(supervisor.shared.slots)
+        let slots = try #require(supervisor.shared.requestSlots)
         func free() -> Int {
             let taken = (0..<20).prefix { _ in slots.acquire() }.count
             for _ in 0..<taken { slots.release() }
@@ -127,7 +127,7 @@ import Testing
         // A member that has not reported is assumed to use its share.
         #expect(free() == 5)
         supervisor.checkingMembers = ["own"]
-        supervisor.publishLimit()
+        supervisor.recordReportedInFlight()
         #expect(free() == 10)
     }
 

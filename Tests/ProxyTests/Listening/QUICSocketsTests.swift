@@ -35,7 +35,7 @@ struct QUICSocketsTests {
 
     @Test("a packet goes to the slot in its connection ID, even if that slot is not accepting")
     func issuedIDs() throws {
-        #expect(!self.sockets.updateSteering(Array(self.sockets.claim(4).prefix(1)), accepting: true).attachFailed)
+        #expect(!self.sockets.updateSteering(Array(self.sockets.claimSlots(4).prefix(1)), accepting: true).attachFailed)
         for slot in 0..<4 {
             let id = self.key.makeID(QUICSocketGroupID(.node("a"), address: "", port: 1), slot: slot).withBytes {
                 Array($0)
@@ -46,7 +46,7 @@ struct QUICSocketsTests {
 
     @Test("all packets of a new connection go to the same accepting slot", arguments: [8, 20])
     func newConnections(length: Int) throws {
-        _ = self.sockets.claim(4)
+        _ = self.sockets.claimSlots(4)
         _ = self.sockets.updateSteering([1, 3], accepting: true)
         var slots: Set<Int?> = []
         for number: UInt8 in 0..<20 {

@@ -58,10 +58,10 @@ struct SocketAcceptorTests {
         while connected.withLockedValue({ $0 }) < 200 { await Task.yield() }
         await acceptor.close { _ = try? await worker.eventLoop.submit {}.get() }
         for client in crowd { try await client.get() }
-        let accepted = try await worker.eventLoop.submit { Int(listener.metrics.accepted) }.get()
+        let accepted = try await worker.eventLoop.submit { Int(listener.metrics.acceptedConnections) }.get()
         #expect(accepted == connected.withLockedValue { $0 })
         try await clients.shutdownGracefully()
         try await worker.eventLoop.submit { worker.stop() }.get()
-        try await worker.sockets.shutdownGracefully()
+        try await worker.socketLoop.shutdownGracefully()
     }
 }

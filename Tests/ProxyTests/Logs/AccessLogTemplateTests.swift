@@ -77,12 +77,12 @@ import Testing
     @Test func keeps_the_template_order() throws {
         let text =
             "${status} ${path} ${client} ${reason|fine} ${query:b} ${header:x-a} ${total_ms} ${request_id} ${header:x}"
-        let outcome = AccessLogOutcome(status: 204, total: 1_002_003)
+        let outcome = AccessLogOutcome(status: 204, totalDuration: 1_002_003)
         #expect(try self.line(text, Self.head, outcome) == "204 /a 192.0.2.1 fine c \\x5c 1.002 id -\n")
     }
 
     @Test func renders_times_in_seconds() throws {
-        let outcome = AccessLogOutcome(status: 204, total: 2_345_678_901)
+        let outcome = AccessLogOutcome(status: 204, totalDuration: 2_345_678_901)
         #expect(try self.line("${total_ms} ${total_s} ${sent_s}", Self.head, outcome) == "2345.678 2.345 -\n")
     }
 

@@ -52,7 +52,7 @@ import Testing
         #expect(FlatJSONParser.members(of: lines[1])?["shortened"] == .true)
     }
 
-    private func line(_ template: String, _ head: String, lineMax: Int) -> [UInt8] {
+    private func line(_ template: String, _ head: String, maxLine: Int) -> [UInt8] {
         let template = AccessLogTemplate(Template(template, isForLog: true))
         var kept = ByteBuffer()
         template.begin(&kept, time: "t", commonTime: "c", client: "192.0.2.1", listener: "web", tls: nil)
@@ -60,7 +60,7 @@ import Testing
             template.captureRequest(&kept, RequestView(parser, bytes), version: "HTTP/1.1", requestID: "id")
         }
         var output = Array("before\n".utf8)
-        template.finish(kept, AccessLogOutcome(status: 200, bytes: (0, 123)), maxLineLength: lineMax, into: &output)
+        template.finish(kept, AccessLogOutcome(status: 200, bytes: (0, 123)), maxLineLength: maxLine, into: &output)
         #expect(output.starts(with: "before\n".utf8))
         return Array(output.dropFirst("before\n".utf8.count))
     }
@@ -72,7 +72,7 @@ import Testing
         let agent = "a \"b\" " + String(repeating: "é", count: 1_000)
         let target = "/" + String(repeating: "a", count: 3_000)
         let head = "GET \(target) HTTP/1.1\r\nHost: a\r\nReferer: /b\r\nUser-Agent: \(agent)\r\n\r\n"
-        let line = String(decoding: self.line(Self.combined, head, lineMax: 400), as: UTF8.self)
+        let line = String(decoding: self.line(Self.combined, head, maxLine: 400), as: UTF8.self)
         #expect((380...400).contains(line.utf8.count), "\(line)")
         let form =
             #/192\.0\.2\.1 - - \[c\] "GET /a+… HTTP/1\.1" 200 123 "/b" "a \\x22b\\x22 (\\xc3\\xa9)+…"\n/#
@@ -81,7 +81,7 @@ import Testing
 
     @Test func oversized_template_text_is_cut() {
         let text = String(repeating: "é", count: 600)
-        let line = self.line("\(text) ${status}", "GET / HTTP/1.1\r\n\r\n", lineMax: 1_024)
+        let line = self.line("\(text) ${status}", "GET / HTTP/1.1\r\n\r\n", maxLine: 1_024)
         #expect(String(decoding: line, as: UTF8.self) == String(repeating: "é", count: 510) + "…\n")
     }
 
@@ -94,12 +94,12 @@ import Testing
                 members.append(("m\(place)", String(repeating: text, count: 1 + maker.below(20))))
             }
             let line = self.object(members)
-            let sizeMax = 250 + maker.below(1_000)
-            guard line.count > sizeMax else { return }
-            let short = LogLineTruncator(object: line).truncated(to: sizeMax)
+            let maxSize = 250 + maker.below(1_000)
+            guard line.count > maxSize else { return }
+            let short = LogLineTruncator(object: line).truncated(to: maxSize)
             // No more is removed than necessary. An escaped character takes up to 24 bytes.
-            let most = sizeMax - members.count * 24 - 30
-            try #require(short.count <= sizeMax && short.count > most, "\(short.count) of \(sizeMax)")
+            let most = maxSize - members.count * 24 - 30
+            try #require(short.count <= maxSize && short.count > most, "\(short.count) of \(maxSize)")
             let read = try #require(FlatJSONParser.members(of: short.dropLast()), "\(short)")
             try #require(read.count == members.count + 3)
             for (name, value) in members {

@@ -56,7 +56,7 @@ import Testing
             else {
                 return false
             }
-            self.log.begin(&line, client: client, listener: listener)
+            self.log.beginLine(&line, client: client, listener: listener)
             self.log.writeRequest(&line, RequestView(parser, raw))
             return true
         }
@@ -69,14 +69,14 @@ import Testing
         _ record: ExchangeRecord = ExchangeRecord(),
         reason: LocalResponseReason? = nil
     ) {
-        self.log.end(
+        self.log.finishLine(
             &line,
             record: record,
             reason: reason,
             pool: nil,
             backend: nil,
             requestBytes: 0,
-            now: record.started
+            now: record.startedAt
         )
     }
 
@@ -96,14 +96,14 @@ import Testing
         var line = try self.begin("PUT /a?b=c HTTP/1.1\r\nHost: example.com:80\r\n\r\n")
         var record = ExchangeRecord()
         record.begin(now: 1_000_000_000)
-        record.sent = 1_000_042_000
-        record.responseStarted = 1_012_345_678
+        record.sentAt = 1_000_042_000
+        record.responseStartedAt = 1_012_345_678
         record.status = 200
         record.bytesOut = 1_234
         record.retries = 2
         let now: UInt64 = 3_000_000_000
-        let second = pool.roster.backends[1]
-        self.log.end(&line, record: record, reason: nil, pool: pool, backend: second, requestBytes: 17, now: now)
+        let second = pool.backendList.backends[1]
+        self.log.finishLine(&line, record: record, reason: nil, pool: pool, backend: second, requestBytes: 17, now: now)
         let lines = try await self.lines()
         var members = try #require(lines.first.flatMap { FlatJSONParser.members(of: $0) })
         let time = members.removeValue(forKey: "time")
@@ -181,7 +181,7 @@ import Testing
         var record = ExchangeRecord()
         record.begin(now: 500)
         let now = 500 + UInt64(nanoseconds)
-        self.log.end(&line, record: record, reason: nil, pool: nil, backend: nil, requestBytes: 0, now: now)
+        self.log.finishLine(&line, record: record, reason: nil, pool: nil, backend: nil, requestBytes: 0, now: now)
         let lines = try await self.lines()
         let members = try #require(lines.first.flatMap { FlatJSONParser.members(of: $0) })
         #expect(members["total_ms"] == .number(milliseconds))

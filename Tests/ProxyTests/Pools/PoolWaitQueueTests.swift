@@ -39,13 +39,13 @@ import Testing
     @Test func order_follows_arrival_time_rather_than_insertion() throws {
         let handlers = try self.handlers(5)
         for (handler, started) in zip(handlers, [30, 10, 20, 10, 40] as [UInt64]) {
-            handler.record.started = started
+            handler.record.startedAt = started
             self.list.insert(handler)
         }
         let order = [1, 3, 2, 0, 4].map { ObjectIdentifier(handlers[$0]) }
-        #expect(self.waiting.map { ObjectIdentifier($0) } == order && self.list.oldest == 10)
+        #expect(self.waiting.map { ObjectIdentifier($0) } == order && self.list.oldestArrivalTime == 10)
         for handler in handlers { _ = self.list.remove(handler) }
-        #expect(self.list.oldest == .max)
+        #expect(self.list.oldestArrivalTime == .max)
     }
 
     @Test func removing_a_non_member_does_nothing() throws {
@@ -68,9 +68,9 @@ import Testing
                 #expect(self.list.remove(handler))
                 model.removeAll { $0 === handler }
             } else {
-                handler.record.started = UInt64(random.below(10))
+                handler.record.startedAt = UInt64(random.below(10))
                 self.list.insert(handler)
-                let place = model.firstIndex { $0.record.started > handler.record.started }
+                let place = model.firstIndex { $0.record.startedAt > handler.record.startedAt }
                 model.insert(handler, at: place ?? model.count)
             }
             #expect(self.waiting.map { ObjectIdentifier($0) } == model.map { ObjectIdentifier($0) })

@@ -211,7 +211,7 @@ struct ProxyFuzzer {
     /// A description of the node's remaining work, for failure messages.
     private var state: String {
         let pools = self.harness.worker.pools.map { pool in
-            "\(pool.settings.name): \(pool.backends.map(\.shared.load.inFlight)) in flight, \(pool.shared.waiting) waiting"
+            "\(pool.settings.name): \(pool.backends.map(\.shared.load.inFlight)) in flight, \(pool.shared.queuedRequestCount) waiting"
         }
         return "\(self.harness.worker.exchangeCount) exchanges; \(pools.joined(separator: "; "))"
     }
@@ -225,27 +225,31 @@ struct ProxyFuzzer {
         expectNone(worker.exchangeCount, "exchanges")
         expectNone(worker.bufferedBytes, "held bytes")
         expectNone(worker.connectionCount, "client connections")
-        expectNone(self.harness.server.clients.count, "slots of clients")
-        expectNone(self.harness.server.requests?.count ?? 0, "slots of requests")
-        expectNone(self.harness.server.clientCounts.clientCount, "clients with connections that are counted")
+        expectNone(self.harness.server.connectionCounter.count, "slots of clients")
+        expectNone(self.harness.server.requestCounter?.count ?? 0, "slots of requests")
+        expectNone(self.harness.server.clientConnectionCounts.clientCount, "clients with connections that are counted")
         for pool in self.pools {
             let name = pool.settings.name
             expectNone(
                 pool.backendList.backends.reduce(0) { $0 + abs($1.load.inFlight) },
                 "requests in flight in \(name)"
             )
-            expectNone(pool.slots?.count ?? 0, "slots of \(name)")
-            expectNone(pool.waiting, "requests that wait for \(name)")
+            expectNone(pool.requestSlots?.count ?? 0, "slots of \(name)")
+            expectNone(pool.queuedRequestCount, "requests that wait for \(name)")
         }
-        for pool in worker.pools where pool.metrics.mirrors > 0 && !self.mirrors.contains(pool.settings.name) {
-            self.violations.append("\(pool.metrics.mirrors) copies to \(pool.settings.name), which no route mirrors to")
+        for pool in worker.pools where pool.metrics.mirroredRequests > 0 && !self.mirrors.contains(pool.settings.name) {
+            self.violations.append(
+                "\(pool.metrics.mirroredRequests) copies to \(pool.settings.name), which no route mirrors to"
+            )
         }
         self.tally.reached = self.backends.reduce(into: Set<String>()) { $0.formUnion($1.seen) }.count
         for reason in LocalResponseReason.allCases {
             let place = Int(reason.rawValue)
             let count =
-                worker.pools.flatMap(\.metrics.reasons.all).reduce(0) { $1.number == place ? $0 + $1.count : $0 }
-                + worker.listeners.map(\.metrics.reasons).reduce(0) { $0 + $1[place] }
+                worker.pools.flatMap(\.metrics.errorsByReason.entries).reduce(0) {
+                    $1.number == place ? $0 + $1.count : $0
+                }
+                + worker.listeners.map(\.metrics.errorsByReason).reduce(0) { $0 + $1[place] }
             if count > 0 { self.tally.reasons["\(reason.name)", default: 0] += Int(count) }
         }
         self.harness.end()

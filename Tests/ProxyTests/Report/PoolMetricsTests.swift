@@ -24,7 +24,9 @@ import Testing
     @Test func responses_count_by_status() {
         var metrics = PoolMetrics()
         for status in [200, 599, 100, 200, 99, 1000, 0] { metrics.countResponse(status: status) }
-        #expect(metrics.responses.all.map { [$0.number, Int($0.count)] } == [[100, 1], [200, 2], [599, 1]])
+        #expect(
+            metrics.responsesByStatus.entries.map { [$0.number, Int($0.count)] } == [[100, 1], [200, 2], [599, 1]]
+        )
     }
 
     @Test(arguments: 0..<20)
@@ -37,7 +39,7 @@ import Testing
             let nanoseconds = UInt64(random.below(1 << 30)) / 1_000 * 1_000
             func count(_ metrics: inout PoolMetrics) {
                 metrics.countResponse(status: status)
-                metrics.reasons.add(status % 7)
+                metrics.errorsByReason.add(status % 7)
                 metrics.duration.record(nanoseconds: nanoseconds)
                 metrics.requestBytes += 7
                 metrics.responseBytes += 8

@@ -20,7 +20,7 @@ import Testing
                     Array("/\(number)".utf8).withUnsafeBytes { table.count(HashMixer.mix(number), text: $0) }
                 }
                 var traffic = TopTraffic()
-                traffic.paths = table.take { String(decoding: $0, as: UTF8.self) }
+                traffic.paths = table.takeCounts { String(decoding: $0, as: UTF8.self) }
                 node.add(traffic, minute: minute)
             }
             cluster.add(try #require(Packer.value(TopTrafficHistory.self, in: Packer.bytes(node.trimmed(100)))))

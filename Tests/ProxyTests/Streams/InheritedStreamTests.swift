@@ -51,7 +51,7 @@ import Testing
             loops: .threads(2),
             controlLoop: self.group.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
-            inherited: [InheritedSocket(name: "lines", descriptor: socket, kind: .stream)],
+            inheritedSockets: [InheritedSocket(name: "lines", descriptor: socket, kind: .stream)],
             seed: 1
         )
         try await server.bindListeners()

@@ -140,11 +140,11 @@ import Testing
             limits: .defaults,
             timeouts: .defaults
         )
-        let isRouted = listener.routes.contains(where: HTTPChallengeResponder.isNamed(by:))
-        let unused = HTTPChallengeResponder(issued, listener: listener, isRouted: isRouted)
+        let isRouted = listener.routes.contains(where: HTTPChallengeResponder.isChallengePathMatched(by:))
+        let unused = HTTPChallengeResponder(issued, listener: listener, hasChallengeRoute: isRouted)
         #expect(unused == nil, "nothing is looked at where none are ordered")
         listener.servesACMEChallenges = true
-        return try #require(HTTPChallengeResponder(issued, listener: listener, isRouted: isRouted))
+        return try #require(HTTPChallengeResponder(issued, listener: listener, hasChallengeRoute: isRouted))
     }
 
     private func response(_ responder: HTTPChallengeResponder, _ path: String) -> String? {

@@ -19,7 +19,7 @@ import Testing
             self.rule = CompiledBanRule(
                 rule,
                 owner: "web 0",
-                exempt: AddressSet([IPNetwork(IPAddress(v4: 9), prefix: 32)]),
+                exemptAddresses: AddressSet([IPNetwork(IPAddress(v4: 9), prefix: 32)]),
                 banTable: banTable
             )
         }
@@ -92,7 +92,7 @@ import Testing
         }
         let asked = ["192.0.2.7", "198.51.100.1", "198.51.100.200", "2001:db8:1::1", "2001:db9::1", "2001:db9::2"]
         #expect(
-            asked.map { IPAddress($0).flatMap { banTable.record(for: $0, now: 2) }?.entry.number } == [
+            asked.map { IPAddress($0).flatMap { banTable.record(for: $0, now: 2) }?.entry.inlineValue } == [
                 0, 9, nil, 0, 0, nil,
             ]
         )

@@ -74,7 +74,7 @@ import Testing
         let text = "[\(String(repeating: "1,", count: 3_000))1]"
         #expect(self.find([["0"]: 0], in: text) == ["1"])
         let budget = MatchBudget()
-        budget.reset(used: MatchBudget.timeMax + 1)
+        budget.reset(usedNanoseconds: MatchBudget.maxTime + 1)
         #expect(self.find([["0"]: 0], in: text, within: budget) == ["unclear"])
     }
 
@@ -120,7 +120,7 @@ import Testing
             #"{"a":1,"b":"# + String(repeating: "[", count: depth) + String(repeating: "]", count: depth) + "}"
         }
         #expect(self.find("/a", in: nested(100)) == "1")
-        #expect(self.find("/a", in: nested(JSONScanner.depthMax + 1)) == "unclear")
+        #expect(self.find("/a", in: nested(JSONScanner.maxDepth + 1)) == "unclear")
         #expect(self.find("/a", in: nested(100_000)) == "unclear")
     }
 

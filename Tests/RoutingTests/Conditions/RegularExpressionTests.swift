@@ -61,7 +61,7 @@ import Testing
     ])
     func an_unmatched_group_is_empty(pattern: String, value: String, groups: [String]) throws {
         let bytes = Array(value.utf8)
-        let found = try RegularExpression(pattern).groups(bytes)
+        let found = try RegularExpression(pattern).captureRanges(bytes)
         #expect(found.map { String(decoding: bytes[$0], as: UTF8.self) } == groups)
     }
 
@@ -156,15 +156,15 @@ import Testing
     }
 
     @Test func a_regex_is_cached_while_in_use() throws {
-        let kept = try RegularExpression.shared("/kept/.*")
-        weak let dropped = try RegularExpression.shared("/dropped/.*")
+        let kept = try RegularExpression.cached("/kept/.*")
+        weak let dropped = try RegularExpression.cached("/dropped/.*")
         var number = 0
         while dropped != nil, number < 100_000 {
-            _ = try RegularExpression.shared("/other/\(number)")
+            _ = try RegularExpression.cached("/other/\(number)")
             number += 1
         }
-        #expect(try dropped == nil && RegularExpression.shared("/kept/.*") === kept)
+        #expect(try dropped == nil && RegularExpression.cached("/kept/.*") === kept)
         // Swift considers these two strings equal.
-        #expect(try RegularExpression.shared("\u{E9}") !== RegularExpression.shared("e\u{301}"))
+        #expect(try RegularExpression.cached("\u{E9}") !== RegularExpression.cached("e\u{301}"))
     }
 }

@@ -84,7 +84,7 @@ import Testing
         let maps = try self.maps(#"      new: {key: "${path}", regex: {"^/user/([0-9]+)": "/u/${1}"}, default: none}"#)
         #expect(try self.text("${map:new}", by: maps, path: "/user/12") == "/u/12")
         // Exhaust the budget so that only a cached result can succeed.
-        maps.budget.reset(used: 1 << 40)
+        maps.budget.reset(usedNanoseconds: 1 << 40)
         #expect(try self.text("${map:new}", by: maps, path: "/user/12") == "/u/12")
         #expect(!maps.budget.isHeadMatchAborted)
         #expect(try self.text("${map:new}", by: maps, path: "/user/13") == "none")

@@ -59,7 +59,7 @@ import Testing
     @Test func an_exhausted_budget_aborts_the_lookup() throws {
         let index = try self.index("(a+)+$ 1", .regex)
         let budget = MatchBudget()
-        budget.reset(used: 1 << 40)
+        budget.reset(usedNanoseconds: 1 << 40)
         let finding = withBytes("a", { index.find($0, budget) })
         if case .overBudget = finding { return }
         Issue.record("\(finding)")

@@ -21,7 +21,9 @@ import Testing
     private func value(_ name: String, _ identity: IdentityHeaders?) -> String? {
         let headers = ["X-User: root", "x_user: root", "X-Roles: admin", "Authorization: Basic x", "X-Other: y"]
         return Sample.withRequest(headers: headers) { parser, bytes in
-            RequestHeaderLookup(name).withFirst(in: RequestView(parser, bytes, identityHeaders: identity)) { text($0) }
+            RequestHeaderLookup(name).withFirstValue(in: RequestView(parser, bytes, identityHeaders: identity)) {
+                text($0)
+            }
         } ?? nil
     }
 

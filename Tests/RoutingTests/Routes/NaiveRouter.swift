@@ -32,7 +32,7 @@ struct PlainRequest {
 /// A reference router that tries routes sequentially, as the manual describes.
 enum NaiveRouter {
     static func pool(_ routes: [Route], for request: PlainRequest) -> Int? {
-        routes.first { self.matches($0.match, request) }?.plainPool
+        routes.first { self.matches($0.match, request) }?.forwardOnlyPoolIndex
     }
 
     private static func matches(_ match: Route.Match, _ request: PlainRequest) -> Bool {

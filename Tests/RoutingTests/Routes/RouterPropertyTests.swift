@@ -27,10 +27,10 @@ import Testing
         let hosts = (0..<300).map { Route(match: Route.Match(hosts: [.exact("h\($0).a.test")]), pool: $0) }
         let wildcards: [Route.Host] = [.wildcard(suffix: "test"), .wildcard(suffix: "a.test")]
         let below = Route(match: Route.Match(hosts: wildcards), pool: 0)
-        #expect(try Router(paths + hosts + [below]).groups[0].table.count == 602)
+        #expect(try Router(paths + hosts + [below]).groups[0].routeIndex.count == 602)
         let names = (0..<300).map { StreamRoute(names: [.exact("h\($0).test")], pool: $0) }
         let protocols = (0..<300).map { StreamRoute(protocols: ["p\($0)"], pool: $0) }
-        #expect(TCPRouter(names + protocols).lists.count == 600)
+        #expect(TCPRouter(names + protocols).routeLists.count == 600)
     }
 
     private func compare(_ routes: [Route], _ generator: inout RouteGenerator, requests: Int) throws {

@@ -9,7 +9,7 @@ import Testing
 
 @Suite struct TCPRouterTests {
     private func pool(_ router: TCPRouter, _ name: String?, _ protocols: String...) -> Int? {
-        router.pool(for: ClientHello(serverName: name, protocols: protocols))
+        router.poolIndex(for: ClientHello(serverName: name, protocols: protocols))
     }
 
     @Test func the_first_route_that_matches_serves() {
@@ -26,18 +26,18 @@ import Testing
         #expect(self.pool(router, "c.example", "postgresql") == 3)
         #expect(self.pool(router, nil, "postgresql") == 3)
         #expect(self.pool(router, nil) == 4)
-        #expect(router.pool(for: nil) == 4)
+        #expect(router.poolIndex(for: nil) == 4)
     }
 
     @Test func without_a_catch_all_nothing_may_match() {
         let router = TCPRouter([StreamRoute(names: [.exact("a.example")], pool: 0)])
         #expect(self.pool(router, "a.example") == 0)
-        #expect(self.pool(router, "b.example") == nil && router.pool(for: nil) == nil)
+        #expect(self.pool(router, "b.example") == nil && router.poolIndex(for: nil) == nil)
     }
 
     @Test func no_hello_is_awaited_unless_a_route_needs_it() {
         #expect(!TCPRouter([StreamRoute(pool: 7)]).inspectsClientHello)
-        #expect(TCPRouter([StreamRoute(pool: 7)]).pool(for: nil) == 7)
+        #expect(TCPRouter([StreamRoute(pool: 7)]).poolIndex(for: nil) == 7)
     }
 
     @Test func routes_match_client_addresses() throws {
@@ -48,9 +48,9 @@ import Testing
             StreamRoute(pool: 3),
         ])
         let (inside, outside) = (try #require(IPAddress("10.1.2.3")), try #require(IPAddress("192.0.2.1")))
-        #expect(router.pool(for: ClientHello(serverName: "a"), from: inside) == 1)
-        #expect(router.pool(for: ClientHello(serverName: "a"), from: outside) == 2)
-        #expect(router.pool(for: nil, from: outside) == 3 && router.pool(for: nil, from: nil) == 3)
+        #expect(router.poolIndex(for: ClientHello(serverName: "a"), from: inside) == 1)
+        #expect(router.poolIndex(for: ClientHello(serverName: "a"), from: outside) == 2)
+        #expect(router.poolIndex(for: nil, from: outside) == 3 && router.poolIndex(for: nil, from: nil) == 3)
         // Only clients whose route depends on the ClientHello must send one.
         #expect(!router.needsHello(of: inside) && router.needsHello(of: outside))
         let byClient = TCPRouter([StreamRoute(client: office, pool: 1), StreamRoute(pool: 2)])
@@ -60,8 +60,8 @@ import Testing
     @Test func clients_without_tls_may_have_a_route_of_their_own() {
         let router = TCPRouter([StreamRoute(isSecure: true, pool: 1), StreamRoute(pool: 2)])
         #expect(router.inspectsClientHello)
-        #expect(self.pool(router, nil) == 1 && self.pool(router, "a.example") == 1 && router.pool(for: nil) == 2)
-        #expect(TCPRouter([StreamRoute(isSecure: false, pool: 1)]).pool(for: ClientHello(serverName: nil)) == nil)
+        #expect(self.pool(router, nil) == 1 && self.pool(router, "a.example") == 1 && router.poolIndex(for: nil) == 2)
+        #expect(TCPRouter([StreamRoute(isSecure: false, pool: 1)]).poolIndex(for: ClientHello(serverName: nil)) == nil)
     }
 
     private func covers(_ pattern: Route.Host, _ name: String) -> Bool {
@@ -92,7 +92,7 @@ import Testing
                     (route.names.isEmpty || route.names.contains { self.covers($0, name) })
                         && (route.protocols.isEmpty || route.protocols.contains(where: offered.contains))
                 }
-                #expect(router.pool(for: ClientHello(serverName: name, protocols: offered)) == expected?.pool)
+                #expect(router.poolIndex(for: ClientHello(serverName: name, protocols: offered)) == expected?.pool)
             }
         }
     }

@@ -12,7 +12,7 @@ import Testing
     /// The escaped form of a value between two configured literals.
     private static func written(
         _ value: [UInt8],
-        _ kind: EscapingContext.Kind,
+        _ kind: EscapingContext.ValueEncoding,
         _ context: EscapingContext,
         after start: String
     ) -> [UInt8] {
@@ -39,7 +39,7 @@ import Testing
             try #require(members == ["a": .string(String(decoding: value, as: UTF8.self))])
             try #require(!json.contains(UInt8(ascii: "<")), "a script's end")
             for context in [EscapingContext.uri, .path] {
-                for kind in [EscapingContext.Kind.text, .path, .query] {
+                for kind in [EscapingContext.ValueEncoding.text, .path, .query] {
                     let uri = Self.written(value, kind, context, after: "/a")
                     try #require(uri.allSatisfy { (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "\\") })
                 }

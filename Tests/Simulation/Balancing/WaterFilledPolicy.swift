@@ -16,7 +16,7 @@ struct WaterFilledPolicy: DispatchPolicy {
         self.loads = loads
         self.backends = backends
         coordinator = PoolCoordinator(node: Self.name(member), backends: backends)
-        table = PickTable(algorithm: .leastConnections, backends: backends, board: coordinator.board)
+        table = PickTable(algorithm: .leastConnections, backends: backends, loadTargets: coordinator.loadTargets)
     }
 
     mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
@@ -25,7 +25,7 @@ struct WaterFilledPolicy: DispatchPolicy {
     }
 
     mutating func complete(_ backend: Int, hold: Double, at now: Double) {
-        loads[backend].end(nanoseconds: UInt64(hold * 1e9))
+        loads[backend].recordCompletion(nanoseconds: UInt64(hold * 1e9))
     }
 
     mutating func publish(at now: Double) -> PublishedLoad {
@@ -53,7 +53,12 @@ struct WaterFilledPolicy: DispatchPolicy {
             backends[index].isUsable = weights[index] > 0
         }
         coordinator.setBackends(backends)
-        table = PickTable(algorithm: .leastConnections, backends: backends, reusing: table, board: coordinator.board)
+        table = PickTable(
+            algorithm: .leastConnections,
+            backends: backends,
+            reusing: table,
+            loadTargets: coordinator.loadTargets
+        )
     }
 
     private static func name(_ member: Int) -> String {

@@ -21,7 +21,7 @@ final class CheckedBackend {
 
     init(_ place: BackendGroundTruth.BackendID, verdict: any SimulatedHealthState, alone: SimulatedChecks) {
         self.place = place
-        nextEvent = verdict.nextEvent
+        nextEvent = verdict.nextTickAt
         key = BackendKey(rawValue: UInt64(place.pool * 100 + place.backend + 1_000))
         self.verdict = verdict
         self.alone = alone
@@ -29,7 +29,7 @@ final class CheckedBackend {
 
     /// Reports any successful requests since the last call.
     func noteServed(_ now: Duration) {
-        if streak.takeSuccess() { verdict.requestsSucceeded(now: now) }
+        if streak.takeSuccess() { verdict.recordRequestSuccess(now: now) }
     }
 }
 

@@ -50,7 +50,7 @@ extension ClusterSimulation {
             let checking = processes.filter { $0.isMember && $0.health?.outcomes[index].isChecking ?? false }
             // Nodes that start while all their seeds are down form a separate cluster.
             let most = processes.lazy.filter(\.isMember).map { process in
-                let known = Set((process.view?.live ?? []).map(\.identity))
+                let known = Set((process.view?.liveMembers ?? []).map(\.identity))
                 return checking.count { known.contains($0.identity) }
             }.max()
             let isStable = isUp && most ?? 0 <= CheckerAssignment.checkerCount

@@ -9,7 +9,7 @@ struct HealthSettings: Sendable {
     var healthyThreshold = 1
     var unhealthyThreshold = 3
     /// The number of consecutive failed requests that triggers a check.
-    var failuresMax = 5
+    var maxFailures = 5
     /// The hosts that run the previous release.
     var formerHosts: Set<Int> = []
 

@@ -75,7 +75,7 @@ final class SimulatedHealth {
 
     /// Reassigns checkers among the live, non-draining members.
     func apply(_ view: ClusterView, now: Duration, using random: inout SeededGenerator) {
-        let able = view.live.filter { !$0.metadata.isDraining }.map(\.identity.name)
+        let able = view.liveMembers.filter { !$0.metadata.isDraining }.map(\.identity.name)
         guard able != members else { return }
         members = able.isEmpty ? [own] : able
         assign(now: now, using: &random)
@@ -87,7 +87,7 @@ final class SimulatedHealth {
             let count = type(of: backend.verdict).candidateCount
             let candidates = assignment.checkers(of: backend.key.rawValue, count: count)
             backend.noteServed(now)
-            handle(backend.verdict.assigned(to: candidates, without: faulty, now: now), backend, now, &random)
+            handle(backend.verdict.setCandidates(to: candidates, without: faulty, now: now), backend, now, &random)
         }
     }
 
@@ -159,8 +159,8 @@ final class SimulatedHealth {
         reviewAt = now + .milliseconds(250)
         var members = FaultyMemberDetector()
         for backend in backends { backend.verdict.report(&members) }
-        guard members.names != faulty else { return }
-        faulty = members.names
+        guard members.faultyMembers != faulty else { return }
+        faulty = members.faultyMembers
         assign(now: now, using: &random)
     }
 
@@ -174,8 +174,8 @@ final class SimulatedHealth {
             guard isPoolDown ? backend.verdict.isDownOnlyByPeers : backend.verdict.state == .up else { continue }
             if world.response(backend.place, to: host, isCheck: false, using: &random) == .good {
                 backend.streak.recordSuccess()
-            } else if backend.streak.recordFailure(threshold: settings.failuresMax) {
-                handle(backend.verdict.requestsFailed(now: now), backend, now, &random)
+            } else if backend.streak.recordFailure(threshold: settings.maxFailures) {
+                handle(backend.verdict.recordRequestFailures(now: now), backend, now, &random)
             }
             return
         }
@@ -189,20 +189,20 @@ final class SimulatedHealth {
         _ now: Duration,
         _ random: inout SeededGenerator
     ) {
-        backend.nextEvent = backend.verdict.nextEvent
-        switch change.checks {
+        backend.nextEvent = backend.verdict.nextTickAt
+        switch change.checkAction {
         case .unchanged: break
-        case .begin, .now:
+        case .startChecking, .checkNow:
             if backend.checks == nil {
                 backend.checks = SimulatedChecks(settings, state: backend.verdict.state, now: now, using: &random)
             }
-            if change.checks == .now { backend.checks?.checkNow(now) }
-        case .soon: backend.checks?.checkSoon(now, using: &random)
-        case .end:
+            if change.checkAction == .checkNow { backend.checks?.checkNow(now) }
+        case .checkSoon: backend.checks?.checkSoon(now, using: &random)
+        case .stopChecking:
             backend.lastFound = backend.checks?.history.state
             backend.checks = nil
         }
-        guard change.verdict != .unchanged else { return }
+        guard change.transition != .unchanged else { return }
         backend.changedAt = now
         let pool = pools[backend.place.pool]
         let isPoolDown = isPoolDown(pool)

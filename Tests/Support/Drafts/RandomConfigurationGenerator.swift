@@ -13,7 +13,7 @@ package struct RandomConfigurationGenerator {
     }
 
     /// The maximum number of repair rounds.
-    private static let roundsMax = 40
+    private static let maxRounds = 40
 
     private let host: FuzzEnvironment
     private let checkRegex: (String) -> String?
@@ -147,7 +147,7 @@ package struct RandomConfigurationGenerator {
 
     /// Repairs the draft until it parses; nil if it never does.
     private mutating func corrected(_ generator: inout FuzzInputGenerator) -> Result? {
-        for _ in 0..<Self.roundsMax {
+        for _ in 0..<Self.maxRounds {
             do throws(ConfigurationErrors) {
                 let configuration = try Configuration.load(
                     yaml: self.draft.yaml,

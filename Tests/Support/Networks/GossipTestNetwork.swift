@@ -62,7 +62,7 @@ package struct GossipTestNetwork {
     /// Whether connections from one to another fail.
     package var isTCPBlocked: (Int, Int) -> Bool = { _, _ in false }
     /// The maximum payload size between two nodes.
-    package var payloadMax: (Int, Int) -> Int = { _, _ in .max }
+    package var maxPayload: (Int, Int) -> Int = { _, _ in .max }
     /// Packets that were sent.
     package var packets = 0
     /// The total payload bytes sent.
@@ -101,7 +101,7 @@ package struct GossipTestNetwork {
         let identity = MemberIdentity(name: name, epoch: epoch ?? wall)
         let address = Self.address(place ?? index)
         let machine = GossipMachine(
-            local: identity,
+            localIdentity: identity,
             address: address,
             metadata: MemberMetadata(host: name),
             settings: settings,
@@ -109,7 +109,7 @@ package struct GossipTestNetwork {
         )
         nodes.append(Node(machine: machine, identity: identity, address: address))
         nodesByAddress[address, default: []].append(index)
-        if !restored.isEmpty { deliver(.restored(restored), to: index) }
+        if !restored.isEmpty { deliver(.restoreOverrides(restored), to: index) }
         deliver(.start(seeds: seeds.map(Self.address)), to: index)
         if let loadInterval { push(at: now + loadInterval * random.fraction(), index, .load) }
         return index
@@ -182,7 +182,7 @@ package struct GossipTestNetwork {
                 bytes += payload.count
                 sentBy[index, default: 0] += 1
                 guard let target = node(at: address), !isUDPBlocked(index, target), random.fraction() >= loss,
-                    payload.count <= payloadMax(index, target)
+                    payload.count <= maxPayload(index, target)
                 else { continue }
                 let event = GossipEvent.packet(
                     payload: payload,
@@ -210,11 +210,11 @@ package struct GossipTestNetwork {
             case .memberGone(let identity):
                 nodes[index].loads[identity] = nil
                 nodes[index].healthReports[identity] = nil
-            case .persist(let overrides): nodes[index].persistedOverrides = overrides
+            case .persistOverrides(let overrides): nodes[index].persistedOverrides = overrides
             case .joined: nodes[index].isJoined = true
             case .log(let note): nodes[index].notes.append(note)
-            case .surveyed(let findings): nodes[index].findings.append(findings)
-            case .nameConflict, .staleEpoch, .alone, .resolved, .certificateDigest, .certificates: break
+            case .surveyCompleted(let findings): nodes[index].findings.append(findings)
+            case .nameConflict, .staleEpoch, .noPeersFound, .resolved, .certificateDigest, .certificates: break
             }
             switch effect {
             case .nameConflict, .staleEpoch, .memberGone, .joined: nodes[index].effects.append(effect)
@@ -280,6 +280,6 @@ extension GossipTestNetwork {
     /// Whether every running node sees exactly the running nodes as alive.
     package var isConverged: Bool {
         let names = Set(up.map { nodes[$0].identity })
-        return up.allSatisfy { Set((nodes[$0].view?.live ?? []).map(\.identity)) == names }
+        return up.allSatisfy { Set((nodes[$0].view?.liveMembers ?? []).map(\.identity)) == names }
     }
 }

@@ -46,7 +46,7 @@ struct DemoRunTests {
         let port = try #require(lines.first.flatMap { Int($0.1) })
         let node = AdminClient(endpoint: .ip("127.0.0.1", port: port), timeout: .seconds(5))
         #expect(String(decoding: try node.get("/"), as: UTF8.self).hasPrefix("<!doctype html>"))
-        #expect(try node.cluster().members.count == 3)
+        #expect(try node.clusterOverview().members.count == 3)
         demo.send(SIGINT)
         #expect(demo.awaitEnd(within: .seconds(30)) == .exited(0), "\(demo.lines.joined(separator: "\n"))")
     }

@@ -60,7 +60,7 @@ final class RunningDemo {
         while !lines.contains(where: { $0.contains(text) }) {
             let isInTime = !reader.isAtEnd && ContinuousClock.now < deadline
             try #require(isInTime, "no '\(text)' in:\n\(lines.joined(separator: "\n"))")
-            lines += reader.lines(timeout: 50)
+            lines += reader.readLines(timeout: 50)
         }
     }
 
@@ -68,7 +68,7 @@ final class RunningDemo {
     func awaitEnd(within limit: Duration) -> ChildProcess.Termination? {
         let deadline = ContinuousClock.now + limit
         while ContinuousClock.now < deadline {
-            lines += reader.lines(timeout: 50)
+            lines += reader.readLines(timeout: 50)
             var status: Int32 = 0
             guard reader.isAtEnd, waitpid(pid, &status, WNOHANG) == pid else { continue }
             self.status = status

@@ -57,7 +57,7 @@ final class RunningProgram {
     func untilLine(with text: String) throws {
         while !self.lines.contains(where: { $0.contains(text) }) {
             try #require(!self.reader.isAtEnd, "no '\(text)' in:\n\(self.lines.joined(separator: "\n"))")
-            self.lines += self.reader.lines(timeout: 100)
+            self.lines += self.reader.readLines(timeout: 100)
         }
     }
 
@@ -66,7 +66,7 @@ final class RunningProgram {
         let latest = ContinuousClock.now + .seconds(60)
         while !self.reader.isAtEnd {
             if ContinuousClock.now > latest { self.send(SIGKILL) }
-            self.lines += self.reader.lines(timeout: 100)
+            self.lines += self.reader.readLines(timeout: 100)
         }
         var status: Int32 = 0
         waitpid(self.pid, &status, 0)

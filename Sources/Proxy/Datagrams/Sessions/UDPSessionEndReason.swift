@@ -7,7 +7,7 @@ enum UDPSessionEndReason: UInt8, CaseIterable, Sendable {
     /// The idle timeout expired with responses outstanding.
     case unanswered
     /// The session was evicted at the session limit, as the oldest with an unverified address.
-    case replaced
+    case evicted
     /// No backend of the pool is usable, or all refused.
     case noBackend
     case backendsFull
@@ -21,7 +21,7 @@ enum UDPSessionEndReason: UInt8, CaseIterable, Sendable {
         case .answered: "answered"
         case .idle: "idle"
         case .unanswered: "unanswered"
-        case .replaced: "replaced"
+        case .evicted: "replaced"
         case .noBackend: "no_backend"
         case .backendsFull: "backends_full"
         case .resourcesExhausted: "resources_exhausted"
@@ -37,9 +37,9 @@ enum DatagramDropReason: UInt8, CaseIterable, Sendable {
     /// No backend was available.
     case noBackend
     /// Sending to the backend failed.
-    case toBackend
+    case backendSendFailed
     /// Sending to the client failed.
-    case toClient
+    case clientSendFailed
     /// No route matches its client.
     case noRoute
     /// New sessions come faster than the listener's `rate_limit`.
@@ -47,15 +47,15 @@ enum DatagramDropReason: UInt8, CaseIterable, Sendable {
     /// The client has as many sessions as the listener's `client_limit`.
     case clientLimit
     /// The listener denies the client's address.
-    case turnedAway
+    case addressDenied
 
     var name: StaticString {
         switch self {
         case .sessionLimit: "session_limit"
         case .noBackend: "no_backend"
-        case .turnedAway: "turned_away"
-        case .toBackend: "to_backend"
-        case .toClient: "to_client"
+        case .addressDenied: "turned_away"
+        case .backendSendFailed: "to_backend"
+        case .clientSendFailed: "to_client"
         case .noRoute: "no_route"
         case .rateLimited: "rate_limited"
         case .clientLimit: "client_limit"

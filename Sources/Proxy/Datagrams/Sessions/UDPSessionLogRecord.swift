@@ -8,31 +8,31 @@ struct UDPSessionLogRecord {
     var pool: LoopPool
     /// The last backend; nil when there was none.
     var backend: SharedBackend?
-    var end: UDPSessionEndReason
+    var endReason: UDPSessionEndReason
     /// The number of backend failures.
     var retries: Int
     /// Traffic received from the client.
     var requests: (datagrams: Int, bytes: UInt64)
     /// Traffic received from the backend.
     var responses: (datagrams: Int, bytes: UInt64)
-    var nanoseconds: UInt64
+    var durationNanoseconds: UInt64
 }
 
 extension LoopAccessLog {
     /// Logs a finished UDP session, using the empty buffer `line`.
     func write(_ record: UDPSessionLogRecord, _ line: inout ByteBuffer) {
-        self.begin(&line, client: record.client, listener: record.listener)
+        self.beginLine(&line, client: record.client, listener: record.listener)
         let isWritten = self.write(
             &line,
             version: "udp",
             outcome: AccessLogOutcome(
                 pool: record.pool,
                 backend: record.backend,
-                end: record.end,
+                udpEndReason: record.endReason,
                 retries: record.retries,
                 bytes: (record.requests.bytes, record.responses.bytes),
                 datagrams: (record.requests.datagrams, record.responses.datagrams),
-                total: record.nanoseconds
+                totalDuration: record.durationNanoseconds
             )
         )
         guard !isWritten else { return }
@@ -43,7 +43,7 @@ extension LoopAccessLog {
             line.writeEscaped(backend.name)
         }
         line.writeStaticString("\",\"reason\":\"")
-        line.writeStaticString(record.end.name)
+        line.writeStaticString(record.endReason.name)
         line.write(maxLength: 256) { writer in
             writer.write("\",\"retries\":")
             writer.write(UInt64(record.retries))
@@ -56,7 +56,7 @@ extension LoopAccessLog {
             writer.write(",\"bytes_out\":")
             writer.write(record.responses.bytes)
             writer.write(",\"total_ms\":")
-            writer.write(milliseconds: record.nanoseconds)
+            writer.write(milliseconds: record.durationNanoseconds)
             writer.write("}\n")
         }
         self.append(line)

@@ -4,7 +4,7 @@ struct UDPSessionProgress {
     private static let silenceThreshold: UInt64 = 3_000_000_000
 
     /// The number of responses expected per client datagram, or nil if unknown.
-    private let responses: Int?
+    private let responsesPerRequest: Int?
     private(set) var requestCount = 0
     private(set) var responseCount = 0
     /// Whether the client has sent again after a response, which shows that its address is not spoofed.
@@ -12,8 +12,8 @@ struct UDPSessionProgress {
     /// When the client sent the oldest datagram that the current backend has not responded to, if any.
     private var waitingSince: UInt64?
 
-    init(responses: Int?) {
-        self.responses = responses
+    init(responsesPerRequest: Int?) {
+        self.responsesPerRequest = responsesPerRequest
     }
 
     mutating func clientSent(_ count: Int, now: UInt64) {
@@ -28,7 +28,7 @@ struct UDPSessionProgress {
     }
 
     /// Resets the silence timer when the session changes backend.
-    mutating func leftBackend() { self.waitingSince = nil }
+    mutating func resetResponseTimer() { self.waitingSince = nil }
 
     /// Whether the backend has not responded for a while, which is normal for one-way traffic such as logs.
     func isBackendSilent(now: UInt64) -> Bool { self.waitingSince.map { now >= $0 &+ Self.silenceThreshold } ?? false }
@@ -37,5 +37,7 @@ struct UDPSessionProgress {
     var isComplete: Bool { self.outstandingResponses == 0 }
 
     /// The number of responses still expected, or nil if unknown.
-    var outstandingResponses: Int? { self.responses.map { max(0, self.requestCount &* $0 &- self.responseCount) } }
+    var outstandingResponses: Int? {
+        self.responsesPerRequest.map { max(0, self.requestCount &* $0 &- self.responseCount) }
+    }
 }

@@ -9,25 +9,25 @@ struct UDPSessionSettings: Sendable {
     /// Nanoseconds of silence that end a session.
     let idleTimeout: UInt64
     /// The maximum number of concurrent sessions, split equally between event loops.
-    let limit: Int
+    let maxSessions: Int
     /// The number of responses expected per client datagram.
     ///
     /// If nil, only the idle timeout ends a session.
-    let responses: Int?
+    let responsesPerRequest: Int?
 
     /// Nil for a listener of another protocol.
     init?(_ listener: Listener) {
         guard let sessions = listener.sessions else { return nil }
         self.routes = listener.routes.compactMap { route in
-            route.plainPool.map { (route.match.client.map { ClientCondition($0) }, $0) }
+            route.forwardOnlyPoolIndex.map { (route.match.client.map { ClientCondition($0) }, $0) }
         }
         self.idleTimeout = listener.timeouts.idle.nanoseconds
-        self.limit = sessions.limit
-        self.responses = sessions.responses
+        self.maxSessions = sessions.limit
+        self.responsesPerRequest = sessions.responses
     }
 
     /// The index of a client's pool; nil when no route matches.
-    func pool(for client: RawSocketAddress) -> Int? {
+    func poolIndex(for client: RawSocketAddress) -> Int? {
         self.routes.first { $0.client?.matches(client.address) != false }?.pool
     }
 }

@@ -10,7 +10,7 @@ struct ControlMessages {
     private static let headerSize = MemoryLayout<Int>.size + 8
 
     /// The datagram's destination address, if the socket reports it.
-    private(set) var local = LocalAddress()
+    private(set) var localAddress = LocalAddress()
     /// The segment size if the kernel coalesced several datagrams (UDP GRO), or 0 for a single datagram.
     private(set) var segmentSize = 0
     /// The ECN field of the IP header (RFC 3168), where the socket reports it.
@@ -25,7 +25,7 @@ struct ControlMessages {
             let level = bytes.loadUnaligned(fromByteOffset: offset + MemoryLayout<Int>.size, as: CInt.self)
             let type = bytes.loadUnaligned(fromByteOffset: offset + MemoryLayout<Int>.size + 4, as: CInt.self)
             self.read(level: level, type: type, bytes + offset + Self.headerSize, count: length - Self.headerSize)
-            offset += Self.space(length)
+            offset += Self.alignedLength(length)
         }
     }
 
@@ -34,9 +34,9 @@ struct ControlMessages {
         case (CInt(IPPROTO_IP), IP_PKTINFO) where count >= 12:
             // `in_pktinfo` holds the interface, the local address to reply from, and the destination (maybe a
             // broadcast).
-            self.local = LocalAddress(data + 4, count: 4)
+            self.localAddress = LocalAddress(data + 4, count: 4)
         case (CInt(IPPROTO_IPV6), IPV6_PKTINFO) where count >= 16:
-            self.local = LocalAddress(data, count: 16)
+            self.localAddress = LocalAddress(data, count: 16)
         case (CInt(IPPROTO_UDP), CLINUX_UDP_GRO) where count >= 4:
             self.segmentSize = Int(data.loadUnaligned(as: CInt.self))
         case (CInt(IPPROTO_IP), IP_TOS) where count >= 1:
@@ -51,34 +51,34 @@ struct ControlMessages {
     // MARK: Writing
 
     /// Bytes that ``write(segmentSize:to:)`` uses.
-    static let segmentSpace = space(headerSize + 2)
+    static let segmentMessageSize = alignedLength(headerSize + 2)
 
     /// Writes the source address, and returns the number of bytes used.
-    static func write(local: LocalAddress, isIPv6: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
+    static func write(localAddress: LocalAddress, isIPv6: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
         let size = isIPv6 ? 20 : 12
         let (level, type) = isIPv6 ? (CInt(IPPROTO_IPV6), IPV6_PKTINFO) : (CInt(IPPROTO_IP), IP_PKTINFO)
-        let data = Self.begin(level: level, type: type, size: size, at: pointer)
+        let data = Self.writeHeader(level: level, type: type, size: size, at: pointer)
         // The interface stays 0, so that the routing table decides.
         data.initializeMemory(as: UInt8.self, repeating: 0, count: size)
-        if isIPv6 { local.write(to: data, count: 16) } else { local.write(to: data + 4, count: 4) }
-        return Self.space(Self.headerSize + size)
+        if isIPv6 { localAddress.write(to: data, count: 16) } else { localAddress.write(to: data + 4, count: 4) }
+        return Self.alignedLength(Self.headerSize + size)
     }
 
     /// Writes the ECN field, and returns the number of bytes used.
     static func write(ecn: UInt8, toIPv4: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
         let (level, type) = toIPv4 ? (CInt(IPPROTO_IP), IP_TOS) : (CInt(IPPROTO_IPV6), IPV6_TCLASS)
-        Self.begin(level: level, type: type, size: 4, at: pointer).storeBytes(of: CInt(ecn), as: CInt.self)
-        return Self.space(Self.headerSize + 4)
+        Self.writeHeader(level: level, type: type, size: 4, at: pointer).storeBytes(of: CInt(ecn), as: CInt.self)
+        return Self.alignedLength(Self.headerSize + 4)
     }
 
     /// Writes the UDP GSO segment size, and returns the number of bytes used.
     static func write(segmentSize: Int, to pointer: UnsafeMutableRawPointer) -> Int {
-        let data = Self.begin(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, size: 2, at: pointer)
+        let data = Self.writeHeader(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, size: 2, at: pointer)
         data.storeBytes(of: UInt16(truncatingIfNeeded: segmentSize), as: UInt16.self)
-        return Self.segmentSpace
+        return Self.segmentMessageSize
     }
 
-    private static func begin(
+    private static func writeHeader(
         level: CInt,
         type: CInt,
         size: Int,
@@ -91,7 +91,7 @@ struct ControlMessages {
     }
 
     /// Returns the length with padding, like `CMSG_ALIGN`.
-    private static func space(_ length: Int) -> Int {
+    private static func alignedLength(_ length: Int) -> Int {
         (length + MemoryLayout<Int>.size - 1) & ~(MemoryLayout<Int>.size - 1)
     }
 }

@@ -15,11 +15,11 @@ struct DatagramReplySocket {
 /// The contents of one slot: a datagram, or several coalesced by UDP GRO.
 struct ReceivedDatagrams {
     /// The total size.
-    let bytes: Int
+    let byteCount: Int
     /// The size of every datagram but the last, or 0 for a single datagram.
     let segmentSize: Int
 
-    var count: Int { self.segmentSize == 0 ? 1 : (self.bytes + self.segmentSize - 1) / self.segmentSize }
+    var count: Int { self.segmentSize == 0 ? 1 : (self.byteCount + self.segmentSize - 1) / self.segmentSize }
 }
 
 /// The buffers (slots) that one event loop uses for `recvmmsg` and `sendmmsg`.
@@ -33,31 +33,31 @@ final class DatagramBatch {
     static let slotCount = 32
     /// Large enough for any datagram (65,507 bytes) or coalesced group.
     private static let slotSize = 65_536
-    private static let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
+    private static let sendFlags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
 
-    enum Received {
+    enum ReceiveResult {
         case datagrams(Range<Int>)
         /// No datagram is available, or the socket failed, with this errno.
         case failure(CInt)
     }
 
-    private let headers = UnsafeMutablePointer<clinux_datagram>.allocate(capacity: DatagramBatch.slotCount)
+    private let messageHeaders = UnsafeMutablePointer<clinux_datagram>.allocate(capacity: DatagramBatch.slotCount)
     private let iovecs = UnsafeMutablePointer<clinux_bytes>.allocate(capacity: DatagramBatch.slotCount)
-    private let names = UnsafeMutableRawPointer.allocate(
+    private let addressBuffer = UnsafeMutableRawPointer.allocate(
         byteCount: DatagramBatch.slotCount * RawSocketAddress.size,
         alignment: 32
     )
-    private let controls = UnsafeMutableRawPointer.allocate(
+    private let controlBuffer = UnsafeMutableRawPointer.allocate(
         byteCount: DatagramBatch.slotCount * ControlMessages.size,
         alignment: 16
     )
-    private let bytes = UnsafeMutableRawPointer.allocate(
+    private let payloadBuffer = UnsafeMutableRawPointer.allocate(
         byteCount: DatagramBatch.slotCount * DatagramBatch.slotSize,
         alignment: 4_096
     )
     /// The data to send from each slot.
     private var outgoing = [ReceivedDatagrams](
-        repeating: ReceivedDatagrams(bytes: 0, segmentSize: 0),
+        repeating: ReceivedDatagrams(byteCount: 0, segmentSize: 0),
         count: DatagramBatch.slotCount
     )
     /// The number of leading slots that hold unsent responses.
@@ -67,17 +67,17 @@ final class DatagramBatch {
     private var replySocket: DatagramReplySocket?
 
     init() {
-        self.headers.initialize(repeating: clinux_datagram(), count: Self.slotCount)
+        self.messageHeaders.initialize(repeating: clinux_datagram(), count: Self.slotCount)
         self.iovecs.initialize(repeating: clinux_bytes(), count: Self.slotCount)
         self.reset(0..<Self.slotCount)
     }
 
     deinit {
-        self.headers.deallocate()
+        self.messageHeaders.deallocate()
         self.iovecs.deallocate()
-        self.names.deallocate()
-        self.controls.deallocate()
-        self.bytes.deallocate()
+        self.addressBuffer.deallocate()
+        self.controlBuffer.deallocate()
+        self.payloadBuffer.deallocate()
     }
 
     // MARK: Receiving
@@ -85,7 +85,7 @@ final class DatagramBatch {
     /// Receives client datagrams.
     ///
     /// The caller must release the slots with ``reset(_:)``.
-    func receiveRequests(from socket: CInt) -> Received {
+    func receiveRequests(from socket: CInt) -> ReceiveResult {
         self.flush()
         return self.receive(from: socket, atMost: Self.slotCount)
     }
@@ -93,64 +93,70 @@ final class DatagramBatch {
     /// Receives up to `limit` backend datagrams.
     ///
     /// The caller must pass each slot to `enqueueResponse`.
-    func receiveResponses(from socket: CInt, atMost limit: Int, for replySocket: DatagramReplySocket) -> Received {
-        self.makeRoom(for: replySocket)
+    func receiveResponses(from socket: CInt, atMost limit: Int, for replySocket: DatagramReplySocket) -> ReceiveResult {
+        self.flushIfNeeded(for: replySocket)
         return self.receive(from: socket, atMost: limit)
     }
 
     /// Returns a slot for a locally generated datagram.
     ///
     /// The caller must pass it to `enqueueResponse`.
-    func freeSlot(for replySocket: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
-        self.makeRoom(for: replySocket)
-        return (self.pendingCount, self.bytes + self.pendingCount * Self.slotSize)
+    func nextFreeSlot(for replySocket: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
+        self.flushIfNeeded(for: replySocket)
+        return (self.pendingCount, self.payloadBuffer + self.pendingCount * Self.slotSize)
     }
 
-    private func makeRoom(for replySocket: DatagramReplySocket) {
+    private func flushIfNeeded(for replySocket: DatagramReplySocket) {
         if self.pendingCount == Self.slotCount || self.replySocket?.socket != replySocket.socket { self.flush() }
         self.replySocket = replySocket
     }
 
-    private func receive(from socket: CInt, atMost limit: Int) -> Received {
+    private func receive(from socket: CInt, atMost limit: Int) -> ReceiveResult {
         let first = self.pendingCount
         let room = UInt32(min(limit, Self.slotCount - first))
-        let count = clinux_receive(socket, self.headers + first, room, CInt(MSG_DONTWAIT), nil)
+        let count = clinux_receive(socket, self.messageHeaders + first, room, CInt(MSG_DONTWAIT), nil)
         return count < 0 ? .failure(errno) : .datagrams(first..<first + Int(count))
     }
 
-    func sender(_ slot: Int) -> RawSocketAddress {
-        RawSocketAddress(self.names + slot * RawSocketAddress.size, count: Int(self.headers[slot].message.name_length))
+    func senderAddress(_ slot: Int) -> RawSocketAddress {
+        RawSocketAddress(
+            self.addressBuffer + slot * RawSocketAddress.size,
+            count: Int(self.messageHeaders[slot].message.name_length)
+        )
     }
 
     func controlMessages(_ slot: Int) -> ControlMessages {
         ControlMessages(
-            self.controls + slot * ControlMessages.size,
-            count: Int(self.headers[slot].message.control_length)
+            self.controlBuffer + slot * ControlMessages.size,
+            count: Int(self.messageHeaders[slot].message.control_length)
         )
     }
 
-    func received(_ slot: Int, _ controlMessages: ControlMessages) -> ReceivedDatagrams {
-        let bytes = Int(self.headers[slot].length)
+    func receivedDatagrams(_ slot: Int, _ controlMessages: ControlMessages) -> ReceivedDatagrams {
+        let bytes = Int(self.messageHeaders[slot].length)
         return ReceivedDatagrams(
-            bytes: bytes,
+            byteCount: bytes,
             segmentSize: controlMessages.segmentSize < bytes ? controlMessages.segmentSize : 0
         )
     }
 
     /// The bytes in a slot.
-    func content(_ slot: Int, _ arrival: ReceivedDatagrams) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(start: self.bytes + slot * Self.slotSize, count: arrival.bytes)
+    func payload(_ slot: Int, _ arrival: ReceivedDatagrams) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(start: self.payloadBuffer + slot * Self.slotSize, count: arrival.byteCount)
     }
 
     func reset(_ slots: Range<Int>) {
         for slot in slots {
-            self.iovecs[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(Self.slotSize))
-            self.headers[slot].message = clinux_message(
-                name: self.names + slot * RawSocketAddress.size,
+            self.iovecs[slot] = clinux_bytes(
+                start: self.payloadBuffer + slot * Self.slotSize,
+                count: UInt(Self.slotSize)
+            )
+            self.messageHeaders[slot].message = clinux_message(
+                name: self.addressBuffer + slot * RawSocketAddress.size,
                 name_length: UInt32(RawSocketAddress.size),
                 pieces: self.iovecs + slot,
                 piece_count: 1,
-                control: self.controls + slot * ControlMessages.size,
+                control: self.controlBuffer + slot * ControlMessages.size,
                 control_length: UInt(ControlMessages.size),
                 flags: 0
             )
@@ -162,11 +168,11 @@ final class DatagramBatch {
     /// Sends a slot on a connected socket, and returns the errno or 0.
     func forward(_ slot: Int, _ arrival: ReceivedDatagrams, to socket: CInt) -> CInt {
         guard arrival.segmentSize > 0 else {
-            let content = self.content(slot, arrival)
-            return Glibc.send(socket, content.baseAddress, content.count, Self.flags) < 0 ? errno : 0
+            let content = self.payload(slot, arrival)
+            return Glibc.send(socket, content.baseAddress, content.count, Self.sendFlags) < 0 ? errno : 0
         }
-        self.headers[slot].message.name = nil
-        self.headers[slot].message.name_length = 0
+        self.messageHeaders[slot].message.name = nil
+        self.messageHeaders[slot].message.name_length = 0
         self.prepare(slot, arrival, control: 0)
         return self.sendSingle(slot, by: socket)
     }
@@ -176,20 +182,22 @@ final class DatagramBatch {
         var control = 0
         if path.local != LocalAddress() {
             control = ControlMessages.write(
-                local: path.local,
+                localAddress: path.local,
                 isIPv6: self.replySocket?.isIPv6 ?? false,
-                to: self.controls + slot * ControlMessages.size
+                to: self.controlBuffer + slot * ControlMessages.size
             )
         }
         if ecn != 0 {
-            let pointer = self.controls + slot * ControlMessages.size + control
+            let pointer = self.controlBuffer + slot * ControlMessages.size + control
             control += ControlMessages.write(
                 ecn: ecn,
                 toIPv4: path.client.address?.isIPv4 == true,
                 to: pointer
             )
         }
-        self.headers[slot].message.name_length = path.client.write(to: self.names + slot * RawSocketAddress.size)
+        self.messageHeaders[slot].message.name_length = path.client.write(
+            to: self.addressBuffer + slot * RawSocketAddress.size
+        )
         self.prepare(slot, arrival, control: control)
         self.pendingCount = slot + 1
     }
@@ -200,7 +208,7 @@ final class DatagramBatch {
         var next = 0
         while next < self.pendingCount {
             let count = UInt32(self.pendingCount - next)
-            let sent = clinux_send(replySocket.socket, self.headers + next, count, Self.flags)
+            let sent = clinux_send(replySocket.socket, self.messageHeaders + next, count, Self.sendFlags)
             if sent > 0 {
                 next += Int(sent)
                 continue
@@ -221,12 +229,15 @@ final class DatagramBatch {
     private func prepare(_ slot: Int, _ arrival: ReceivedDatagrams, control: Int) {
         var control = control
         if arrival.segmentSize > 0 {
-            let pointer = self.controls + slot * ControlMessages.size + control
+            let pointer = self.controlBuffer + slot * ControlMessages.size + control
             control += ControlMessages.write(segmentSize: arrival.segmentSize, to: pointer)
         }
-        self.headers[slot].message.control_length = UInt(control)
+        self.messageHeaders[slot].message.control_length = UInt(control)
         // Restore the full range, since an earlier attempt may have sent it segment by segment.
-        self.iovecs[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(arrival.bytes))
+        self.iovecs[slot] = clinux_bytes(
+            start: self.payloadBuffer + slot * Self.slotSize,
+            count: UInt(arrival.byteCount)
+        )
         self.outgoing[slot] = arrival
     }
 
@@ -236,23 +247,26 @@ final class DatagramBatch {
     ///
     /// Returns ECONNREFUSED only if nothing was sent, so the caller can resend the whole slot to another backend.
     private func sendSingle(_ slot: Int, by socket: CInt) -> CInt {
-        guard clinux_send(socket, self.headers + slot, 1, Self.flags) < 1 else { return 0 }
+        guard clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) < 1 else { return 0 }
         let (code, arrival) = (errno, self.outgoing[slot])
         guard arrival.segmentSize > 0, [EIO, EINVAL, EMSGSIZE].contains(code) else { return code }
         // The segment size is the last of the control messages.
-        self.headers[slot].message.control_length -= UInt(ControlMessages.segmentSpace)
+        self.messageHeaders[slot].message.control_length -= UInt(ControlMessages.segmentMessageSize)
         var failure: CInt = 0
-        for offset in stride(from: 0, to: arrival.bytes, by: arrival.segmentSize) {
-            let count = min(arrival.segmentSize, arrival.bytes - offset)
-            self.iovecs[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize + offset, count: UInt(count))
-            if clinux_send(socket, self.headers + slot, 1, Self.flags) == 1 { continue }
+        for offset in stride(from: 0, to: arrival.byteCount, by: arrival.segmentSize) {
+            let count = min(arrival.segmentSize, arrival.byteCount - offset)
+            self.iovecs[slot] = clinux_bytes(
+                start: self.payloadBuffer + slot * Self.slotSize + offset,
+                count: UInt(count)
+            )
+            if clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) == 1 { continue }
             guard errno == ECONNREFUSED else {
                 failure = errno
                 continue
             }
             if offset == 0 { return ECONNREFUSED }
             // The error refers to an earlier segment and is reported once. This segment has not been sent.
-            if clinux_send(socket, self.headers + slot, 1, Self.flags) < 1 { failure = EIO }
+            if clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) < 1 { failure = EIO }
         }
         return failure
     }

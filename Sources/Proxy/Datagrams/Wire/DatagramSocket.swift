@@ -31,20 +31,20 @@ enum DatagramSocket {
         }
         let wanted = try SocketAddress(ipAddress: host, port: port)
         // First without `SO_REUSEPORT`: with it the kernel might choose a port that other sockets share already.
-        let (socket, isAhead): (CInt, Bool)
+        let (socket, isFreeBound): (CInt, Bool)
         do {
-            (socket, isAhead) = try self.bind(wanted, isShared: false)
+            (socket, isFreeBound) = try self.bind(wanted, isShared: false)
         } catch let failure as ListeningSocket.Failure where failure.errno == EADDRINUSE && port != 0 {
-            (socket, isAhead) = try self.bind(wanted, isShared: true)
+            (socket, isFreeBound) = try self.bind(wanted, isShared: true)
         }
-        if isAhead {
+        if isFreeBound {
             // The socket cannot connect to itself until the host has the address, so use an unbound placeholder.
             close(socket)
-            var free = ListeningSocket(descriptor: self.make(wanted), localAddress: wanted, unlinkPath: nil)
+            var free = ListeningSocket(descriptor: self.makeSocket(wanted), localAddress: wanted, unlinkPath: nil)
             free.isFreeBound = true
             return free
         }
-        self.set(SO_REUSEPORT, to: 1, on: socket)
+        self.setOption(SO_REUSEPORT, to: 1, on: socket)
         guard let address = ListeningSocket.boundAddress(of: socket), self.stopReceiving(socket) else {
             let failure = ListeningSocket.Failure(address: endpoint.text, call: "connect", errno: errno)
             close(socket)
@@ -58,67 +58,69 @@ enum DatagramSocket {
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress) throws -> CInt {
         let (socket, _) = try self.bind(address, isShared: true)
-        self.set(SO_RCVBUF, to: self.socketBufferSize, on: socket)
+        self.setOption(SO_RCVBUF, to: self.socketBufferSize, on: socket)
         return socket
     }
 
     /// Throws ``ListeningSocket/Failure`` if any socket is bound to the address, even with `SO_REUSEPORT`.
-    static func checkFree(_ address: SocketAddress) throws { close(try self.bind(address, isShared: false).socket) }
+    static func checkAddressUnused(_ address: SocketAddress) throws {
+        close(try self.bind(address, isShared: false).socket)
+    }
 
     /// Configures a socket for QUIC: large buffers, ECN, and path MTU probing by the application.
     static func prepareForQUIC(_ socket: CInt, at address: SocketAddress) {
         let (isIPv6, version4, version6) = (address.protocol == .inet6, CInt(IPPROTO_IP), CInt(IPPROTO_IPV6))
         if address.isUnspecified { self.enablePacketInfo(socket, isIPv6: isIPv6) }
         self.enableGRO(socket)
-        for option in [SO_RCVBUF, SO_SNDBUF] { self.set(option, to: self.socketBufferSize, on: socket) }
+        for option in [SO_RCVBUF, SO_SNDBUF] { self.setOption(option, to: self.socketBufferSize, on: socket) }
         // An IPv6 socket also serves IPv4 clients.
-        self.set(IP_RECVTOS, to: 1, level: version4, on: socket)
-        self.set(IP_MTU_DISCOVER, to: IP_PMTUDISC_PROBE, level: version4, on: socket)
+        self.setOption(IP_RECVTOS, to: 1, level: version4, on: socket)
+        self.setOption(IP_MTU_DISCOVER, to: IP_PMTUDISC_PROBE, level: version4, on: socket)
         guard isIPv6 else { return }
-        self.set(IPV6_RECVTCLASS, to: 1, level: version6, on: socket)
-        self.set(IPV6_MTU_DISCOVER, to: IPV6_PMTUDISC_PROBE, level: version6, on: socket)
+        self.setOption(IPV6_RECVTCLASS, to: 1, level: version6, on: socket)
+        self.setOption(IPV6_MTU_DISCOVER, to: IPV6_PMTUDISC_PROBE, level: version6, on: socket)
     }
 
     /// Opens a send-only socket for the address family of `host`, bound to `source` if its family matches.
     ///
     /// Returns nil if file descriptors are exhausted.
-    static func sender(to host: SocketAddress, from source: SocketAddress) -> CInt? {
-        let socket = self.make(host)
+    static func openSendSocket(to host: SocketAddress, from source: SocketAddress) -> CInt? {
+        let socket = self.makeSocket(host)
         guard socket >= 0 else { return nil }
         if source.protocol == host.protocol { _ = source.withSockAddr { Glibc.bind(socket, $0, socklen_t($1)) } }
-        self.set(SO_RCVBUF, to: 0, on: socket)
-        self.set(SO_SNDBUF, to: self.socketBufferSize, on: socket)
+        self.setOption(SO_RCVBUF, to: 0, on: socket)
+        self.setOption(SO_SNDBUF, to: self.socketBufferSize, on: socket)
         return socket
     }
 
     private static func bind(_ address: SocketAddress, isShared: Bool) throws -> (socket: CInt, isAhead: Bool) {
         let text = Endpoint(address).text
-        let socket = self.make(address)
+        let socket = self.makeSocket(address)
         guard socket >= 0 else { throw ListeningSocket.Failure(address: text, call: "socket", errno: errno) }
-        if isShared { self.set(SO_REUSEPORT, to: 1, on: socket) }
+        if isShared { self.setOption(SO_REUSEPORT, to: 1, on: socket) }
         // `[::]` takes IPv4 too, whatever the host's net.ipv6.bindv6only is.
-        if case .v6 = address { self.set(IPV6_V6ONLY, to: 0, level: CInt(IPPROTO_IPV6), on: socket) }
-        var isAhead = false
-        guard ListeningSocket.bind(socket, to: address, isFreeBound: &isAhead) == 0 else {
+        if case .v6 = address { self.setOption(IPV6_V6ONLY, to: 0, level: CInt(IPPROTO_IPV6), on: socket) }
+        var isFreeBound = false
+        guard ListeningSocket.bind(socket, to: address, isFreeBound: &isFreeBound) == 0 else {
             let failure = ListeningSocket.Failure(address: text, call: "bind", errno: errno)
             close(socket)
             throw failure
         }
-        return (socket, isAhead)
+        return (socket, isFreeBound)
     }
 
     /// Makes a socket report each datagram's destination address.
     static func enablePacketInfo(_ socket: CInt, isIPv6: Bool) {
         if isIPv6 {
-            self.set(IPV6_RECVPKTINFO, to: 1, level: CInt(IPPROTO_IPV6), on: socket)
+            self.setOption(IPV6_RECVPKTINFO, to: 1, level: CInt(IPPROTO_IPV6), on: socket)
         } else {
-            self.set(IP_PKTINFO, to: 1, level: CInt(IPPROTO_IP), on: socket)
+            self.setOption(IP_PKTINFO, to: 1, level: CInt(IPPROTO_IP), on: socket)
         }
     }
 
     /// Lets the kernel coalesce equal-sized datagrams that arrive together, as in a bulk transfer.
     static func enableGRO(_ socket: CInt) {
-        self.set(CLINUX_UDP_GRO, to: 1, level: CInt(IPPROTO_UDP), on: socket)
+        self.setOption(CLINUX_UDP_GRO, to: 1, level: CInt(IPPROTO_UDP), on: socket)
     }
 
     /// Stops the kernel from delivering new datagrams to a socket, which keeps its queue and can still send.
@@ -142,7 +144,7 @@ enum DatagramSocket {
 
     /// Opens a connected socket on an ephemeral port for one session.
     static func connect(to address: SocketAddress) throws(Failure) -> CInt {
-        let socket = self.make(address)
+        let socket = self.makeSocket(address)
         guard socket >= 0 else { throw Failure(errno: errno) }
         self.enableErrorQueue(socket, isIPv6: address.protocol == .inet6)
         guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0 else {
@@ -159,8 +161,8 @@ enum DatagramSocket {
     /// ``dropError(of:)`` drains the error queue.
     private static func enableErrorQueue(_ socket: CInt, isIPv6: Bool) {
         // An IPv6 socket may be connected to an IPv4 address.
-        self.set(IP_RECVERR, to: 1, level: CInt(IPPROTO_IP), on: socket)
-        if isIPv6 { self.set(IPV6_RECVERR, to: 1, level: CInt(IPPROTO_IPV6), on: socket) }
+        self.setOption(IP_RECVERR, to: 1, level: CInt(IPPROTO_IP), on: socket)
+        if isIPv6 { self.setOption(IPV6_RECVERR, to: 1, level: CInt(IPPROTO_IPV6), on: socket) }
     }
 
     /// Whether an errno means that the socket's peer is unreachable.
@@ -179,12 +181,12 @@ enum DatagramSocket {
         _ = recv(socket, &byte, 1, CInt(MSG_ERRQUEUE) | CInt(MSG_DONTWAIT))
     }
 
-    private static func make(_ address: SocketAddress) -> CInt {
+    private static func makeSocket(_ address: SocketAddress) -> CInt {
         let type = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         return socket(CInt(address.protocol.rawValue), type, 0)
     }
 
-    private static func set(_ option: CInt, to value: CInt, level: CInt = SOL_SOCKET, on socket: CInt) {
+    private static func setOption(_ option: CInt, to value: CInt, level: CInt = SOL_SOCKET, on socket: CInt) {
         var value = value
         _ = setsockopt(socket, level, option, &value, socklen_t(MemoryLayout<CInt>.size))
     }

@@ -8,10 +8,10 @@ import Tracing
 
 /// The "account" phase: records exchanges in metrics and the access log.
 enum Accounting {
-    static func beginLine(of exchange: Exchange, in log: LoopAccessLog) -> ByteBuffer {
+    static func beginLogLine(of exchange: Exchange, in log: LoopAccessLog) -> ByteBuffer {
         let connection = exchange.connection
         var line = exchange.worker.buffers.take()
-        log.begin(
+        log.beginLine(
             &line,
             client: connection.clientAddress,
             listener: connection.listener.name,
@@ -21,12 +21,13 @@ enum Accounting {
     }
 
     /// Starts an access log line with values from the request head, while its bytes are still available.
-    static func beginLine(of exchange: Exchange, _ raw: UnsafeRawBufferPointer, in log: LoopAccessLog) -> ByteBuffer {
-        var line = self.beginLine(of: exchange, in: log)
+    static func beginLogLine(of exchange: Exchange, _ raw: UnsafeRawBufferPointer, in log: LoopAccessLog) -> ByteBuffer
+    {
+        var line = self.beginLogLine(of: exchange, in: log)
         let version = exchange.connection.stream?.peer.version
-        let requestID = exchange.extras?.rendered?.requestID
+        let requestID = exchange.extras?.renderedTemplates?.requestID
         exchange.withRedactedHead(raw) {
-            log.writeRequest(&line, exchange.view($0), version: version, requestID: requestID)
+            log.writeRequest(&line, exchange.requestView($0), version: version, requestID: requestID)
         }
         return line
     }
@@ -35,7 +36,7 @@ enum Accounting {
     static func updateIdentityFields(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         guard let log = exchange.extras?.accessLog ?? exchange.worker.accessLog, var line = exchange.logLine.take()
         else { return }
-        log.updateIdentityFields(&line, exchange.view(raw))
+        log.updateIdentityFields(&line, exchange.requestView(raw))
         exchange.logLine = line
     }
 
@@ -46,7 +47,7 @@ enum Accounting {
     }
 
     /// Completes and writes the access log line of a finished exchange.
-    static func finishLine(
+    static func finishLogLine(
         _ line: consuming ByteBuffer,
         of exchange: Exchange,
         _ extras: ExchangeExtras?,
@@ -59,7 +60,7 @@ enum Accounting {
         var line = line
         var record = exchange.record
         record.grpcStatus = exchange.connection.stream?.grpcStatus
-        log.end(
+        log.finishLine(
             &line,
             record: record,
             user: self.user(of: exchange),
@@ -94,19 +95,19 @@ enum Accounting {
     ) {
         let listener = exchange.connection.listener
         guard let own = exchange.pool else {
-            if let reason { listener.metrics.reasons[Int(reason.rawValue)] &+= 1 }
+            if let reason { listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1 }
             return
         }
         // After a reload, count in the replacement pool, since only that one is reported.
-        let pool = own.latest
-        if let reason { pool.metrics.reasons.add(Int(reason.rawValue)) }
+        let pool = own.latestVersion
+        if let reason { pool.metrics.errorsByReason.add(Int(reason.rawValue)) }
         if let errorDetail { pool.metrics.invalidResponses[errorDetail.rule, default: 0] &+= 1 }
-        if exchange.machine.isTunnel {
-            listener.metrics.tunnels -= 1
+        if exchange.stateMachine.isTunnel {
+            listener.metrics.openTunnels -= 1
         } else {
             if exchange.record.status != 0 { pool.metrics.countResponse(status: exchange.record.status) }
-            pool.metrics.duration.record(nanoseconds: now &- exchange.record.started)
-            exchange.backend?.recordDuration(nanoseconds: now &- exchange.record.started)
+            pool.metrics.duration.record(nanoseconds: now &- exchange.record.startedAt)
+            exchange.backend?.recordDuration(nanoseconds: now &- exchange.record.startedAt)
             if reason == nil, 100..<500 ~= exchange.record.status { exchange.backend?.counts.lastSuccess = now }
         }
         pool.metrics.requestBytes &+= exchange.requestBody.payloadBytes

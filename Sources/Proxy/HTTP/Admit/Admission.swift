@@ -12,7 +12,7 @@ enum Admission {
         /// Limits whose key depends on the authenticated identity, to be checked after authentication.
         var deferredLimits: [RequestLimit] = []
         /// The slots that the request holds until it ends, even if it is rejected.
-        var slots = RequestSlots()
+        var concurrencySlots = RequestSlots()
         /// The client as identified by each `ban` rule.
         var banCandidates: [BanCandidate] = []
     }
@@ -34,8 +34,8 @@ enum Admission {
             isLocalCommand: isLocalCommand,
             now: now
         )
-        for slots in listenerLimits.slots where verdict.rejection == nil {
-            if !verdict.slots.acquire(from: slots) { verdict.rejection = RequestRejection(.requestLimit) }
+        for slots in listenerLimits.concurrencyCounters where verdict.rejection == nil {
+            if !verdict.concurrencySlots.acquire(from: slots) { verdict.rejection = RequestRejection(.requestLimit) }
         }
         return verdict
     }
@@ -66,7 +66,7 @@ enum Admission {
                 guard !isLocalCommand else { continue }
                 switch limiter.admit(request) {
                 case .unlimited: break
-                case .counted(let connection): verdict.slots.add(connection)
+                case .counted(let connection): verdict.concurrencySlots.add(connection)
                 case .rejected(let reason): verdict.rejection = RequestRejection(reason)
                 }
             case .ban(let rule):
@@ -112,7 +112,7 @@ extension ClientConnection {
     func identifyClient(_ raw: UnsafeRawBufferPointer, from origin: ClientOrigin) {
         guard !origin.peer.trustedHeaders.isEmpty else { return }
         let before = self.client.address
-        self.client = ForwardedClientResolver.client(
+        self.client = ForwardedClientResolver.resolveClient(
             self.worker.parser,
             in: raw,
             peer: origin.peer,
@@ -125,7 +125,7 @@ extension ClientConnection {
     func resetClient() {
         guard let origin = self.origin else { return }
         self.client = origin.peer
-        self.clientAddress = origin.peerText
+        self.clientAddress = origin.peerAddressString
     }
 }
 
@@ -139,12 +139,12 @@ extension Exchange {
         listener.maps?.budget.reset()
         let verdict = Admission.check(
             listenerLimits,
-            about: self.view(raw),
-            awaiting: listener.settings.identity?.authenticated,
+            about: self.requestView(raw),
+            awaiting: listener.settings.identityHeaderNames?.authenticated,
             isLocalCommand: connection.origin?.isLocalCommand == true,
             now: now
         )
-        self.retain(verdict)
+        self.storeSlotsAndBanCandidates(verdict)
         return verdict
     }
 
@@ -158,8 +158,8 @@ extension Exchange {
     }
 
     /// Stores the verdict's slots and ban candidates until the exchange ends.
-    private func retain(_ verdict: Admission.Verdict) {
-        if !verdict.slots.isEmpty { self.ensureExtras().slots.add(verdict.slots) }
+    private func storeSlotsAndBanCandidates(_ verdict: Admission.Verdict) {
+        if !verdict.concurrencySlots.isEmpty { self.ensureExtras().concurrencySlots.add(verdict.concurrencySlots) }
         if !verdict.banCandidates.isEmpty { self.ensureExtras().banCandidates += verdict.banCandidates }
     }
 
@@ -177,12 +177,12 @@ extension Exchange {
         guard !limits.isEmpty else { return Admission.Verdict() }
         let verdict = Admission.check(
             limits,
-            about: self.view(raw),
+            about: self.requestView(raw),
             awaiting: names,
             isLocalCommand: self.connection.origin?.isLocalCommand == true,
             now: self.worker.now
         )
-        self.retain(verdict)
+        self.storeSlotsAndBanCandidates(verdict)
         return verdict
     }
 }

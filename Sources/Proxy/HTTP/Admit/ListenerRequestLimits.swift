@@ -6,13 +6,13 @@ import Routing
 final class ListenerRequestLimits: Sendable {
     let limits: [RequestLimit]
     /// The listener's and the node's limits on concurrent requests.
-    let slots: [SlotCounter]
+    let concurrencyCounters: [SlotCounter]
 
     /// Nil when there is no limit.
-    init?(limits: [RequestLimit], slots: [SlotCounter]) {
-        guard !limits.isEmpty || !slots.isEmpty else { return nil }
+    init?(limits: [RequestLimit], concurrencyCounters: [SlotCounter]) {
+        guard !limits.isEmpty || !concurrencyCounters.isEmpty else { return nil }
         self.limits = limits
-        self.slots = slots
+        self.concurrencyCounters = concurrencyCounters
     }
 }
 

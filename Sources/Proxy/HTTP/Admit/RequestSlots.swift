@@ -5,46 +5,54 @@ import Routing
 ///
 /// They are acquired in the "admit" phase; a retry may add one.
 struct RequestSlots {
-    private var limits: [SlotCounter] = []
-    private var client: ClientConnectionSlot?
+    private var heldCounters: [SlotCounter] = []
+    private var clientSlot: ClientConnectionSlot?
     /// Slots in further per-client limits.
     ///
     /// The first is stored inline to avoid an allocation.
-    private var moreClients: [ClientConnectionSlot] = []
+    private var additionalClientSlots: [ClientConnectionSlot] = []
 
-    var isEmpty: Bool { self.limits.isEmpty && self.client == nil }
+    var isEmpty: Bool { self.heldCounters.isEmpty && self.clientSlot == nil }
 
     /// Acquires a slot in a limit; false when there is none.
     mutating func acquire(from slots: SlotCounter) -> Bool {
         guard slots.acquire() else { return false }
-        self.limits.append(slots)
+        self.heldCounters.append(slots)
         return true
     }
 
     /// Adds a slot in a per-client limit.
     mutating func add(_ connection: ClientConnectionSlot) {
-        if self.client == nil { self.client = connection } else { self.moreClients.append(connection) }
+        if self.clientSlot == nil {
+            self.clientSlot = connection
+        } else {
+            self.additionalClientSlots.append(connection)
+        }
     }
 
     /// Merges in other slots.
     mutating func add(_ others: RequestSlots) {
-        if self.limits.isEmpty { self.limits = others.limits } else { self.limits += others.limits }
-        if let client = others.client { self.add(client) }
-        for client in others.moreClients { self.add(client) }
+        if self.heldCounters.isEmpty {
+            self.heldCounters = others.heldCounters
+        } else {
+            self.heldCounters += others.heldCounters
+        }
+        if let client = others.clientSlot { self.add(client) }
+        for client in others.additionalClientSlots { self.add(client) }
     }
 
     /// Whether the request holds a slot in this limit.
-    func contains(_ slots: SlotCounter) -> Bool { self.limits.contains { $0 === slots } }
+    func contains(_ slots: SlotCounter) -> Bool { self.heldCounters.contains { $0 === slots } }
 
     /// Releases the slot in a limit, if there is one.
     mutating func release(_ slots: SlotCounter) {
-        guard let index = self.limits.firstIndex(where: { $0 === slots }) else { return }
-        self.limits.remove(at: index).release()
+        guard let index = self.heldCounters.firstIndex(where: { $0 === slots }) else { return }
+        self.heldCounters.remove(at: index).release()
     }
 
     func releaseAll() {
-        for slots in self.limits { slots.release() }
-        self.client?.release()
-        for client in self.moreClients { client.release() }
+        for slots in self.heldCounters { slots.release() }
+        self.clientSlot?.release()
+        for client in self.additionalClientSlots { client.release() }
     }
 }

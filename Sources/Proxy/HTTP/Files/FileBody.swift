@@ -17,7 +17,7 @@ final class FileBody: @unchecked Sendable {
 
     private let file: OpenFile
     /// The unsent file range.
-    private var remaining: Range<Int>
+    private var remainingRange: Range<Int>
     /// The offset up to which the file has been read into the page cache.
     private var prefetchedEnd = 0
     private(set) var awaitsDisk = false
@@ -26,21 +26,21 @@ final class FileBody: @unchecked Sendable {
 
     init(_ file: OpenFile, _ part: Range<Int>) {
         self.file = file
-        self.remaining = part
+        self.remainingRange = part
     }
 
     /// Sends the response head and starts the body.
     func begin(_ response: RouteResponse, for exchange: Exchange, now: UInt64) {
         exchange.skipWholeBody()
         exchange.connection.listener.metrics.countDirectResponse(status: response.status)
-        if exchange.method == .head { self.remaining = 0..<0 }
-        exchange.ensureExtras().file = self
+        if exchange.method == .head { self.remainingRange = 0..<0 }
+        exchange.ensureExtras().fileBody = self
         self.exchange = exchange
         let local = LocalResponse(response, for: exchange)
         exchange.record.status = local.status
         var head = local.bytes
         if let rules = exchange.responseRules, rules.compression != nil {
-            exchange.responseBody = BodyReader(RequestFraming.length(UInt64(self.remaining.count)))
+            exchange.responseBody = BodyReader(RequestFraming.length(UInt64(self.remainingRange.count)))
             CompressionFilter.begin(exchange, rules, &head, from: head.readerIndex)
         }
         exchange.write(head)
@@ -51,14 +51,16 @@ final class FileBody: @unchecked Sendable {
     func sendMore(_ exchange: Exchange, now: UInt64) {
         guard !self.awaitsDisk else { return }
         exchange.setFileDeadline(now: now)
-        let compressed = exchange.extras?.compressed
+        let compressed = exchange.extras?.compressedBody
         for _ in 0..<Self.maxChunksPerIteration {
             // The file may have been read to its end while some of it is still to be compressed or sent.
             guard compressed?.isBusy != true else { return }
-            guard !self.remaining.isEmpty else { return exchange.finish(nil, now: now) }
+            guard !self.remainingRange.isEmpty else { return exchange.finish(nil, now: now) }
             guard exchange.connection.isWritable else { return }
             let length = compressed == nil ? Self.maxChunkSize : Self.maxCompressedChunkSize
-            let chunk = self.remaining.lowerBound..<min(self.remaining.upperBound, self.remaining.lowerBound + length)
+            let chunk =
+                self.remainingRange
+                .lowerBound..<min(self.remainingRange.upperBound, self.remainingRange.lowerBound + length)
             guard chunk.upperBound <= self.prefetchedEnd || self.file.isInPageCache(upTo: chunk.upperBound) else {
                 return self.prefetch(for: chunk, exchange)
             }
@@ -68,7 +70,7 @@ final class FileBody: @unchecked Sendable {
             }
             switch exchange.connection.send(self.file, chunk) {
             case .sent(let count):
-                self.remaining = (self.remaining.lowerBound + count)..<self.remaining.upperBound
+                self.remainingRange = (self.remainingRange.lowerBound + count)..<self.remainingRange.upperBound
                 exchange.record.bytesOut &+= UInt64(count)
             case .full: return
             // The file is now shorter than the Content-Length already sent.
@@ -87,9 +89,9 @@ final class FileBody: @unchecked Sendable {
             exchange.abort(.responseIncomplete, now: exchange.worker.now)
             return false
         }
-        self.remaining = chunk.upperBound..<self.remaining.upperBound
+        self.remainingRange = chunk.upperBound..<self.remainingRange.upperBound
         compressed.add(bytes)
-        if self.remaining.isEmpty { compressed.inputEnded() }
+        if self.remainingRange.isEmpty { compressed.inputEnded() }
         var output = ByteBuffer()
         compressed.compress(into: &output)
         if output.readableBytes > 0 { exchange.write(output) }
@@ -111,7 +113,7 @@ final class FileBody: @unchecked Sendable {
 
     /// Resumes in a later event loop iteration, unless the exchange has been reused by then.
     private func resumeIfCurrent() {
-        guard let exchange = self.exchange, exchange.extras?.file === self else { return }
+        guard let exchange = self.exchange, exchange.extras?.fileBody === self else { return }
         self.sendMore(exchange, now: exchange.worker.now)
     }
 }

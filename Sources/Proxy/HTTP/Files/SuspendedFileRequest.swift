@@ -11,10 +11,10 @@ final class SuspendedFileRequest: SuspendedRequest, @unchecked Sendable {
     /// The threads for blocking disk I/O.
     ///
     /// They are never stopped, so every request completes until the process exits.
-    fileprivate static let threads: NIOThreadPool = {
-        let threads = NIOThreadPool(numberOfThreads: 16)
-        threads.start()
-        return threads
+    fileprivate static let threadPool: NIOThreadPool = {
+        let threadPool = NIOThreadPool(numberOfThreads: 16)
+        threadPool.start()
+        return threadPool
     }()
 
     private let query: StaticFileLookup
@@ -41,13 +41,13 @@ final class SuspendedFileRequest: SuspendedRequest, @unchecked Sendable {
         let (exchange, query) = (self.exchange, self.query)
         let eventLoop = exchange.worker.eventLoop
         exchange.setFileDeadline(now: now)
-        Self.threads.submit { _ in
+        Self.threadPool.submit { _ in
             let found = Result { () throws(StaticFileError) in try directory.response(query, mayBlock: true) }
-            eventLoop.execute { self.end(found) }
+            eventLoop.execute { self.completeLookup(found) }
         }
     }
 
-    private func end(_ found: Result<FileResponse, StaticFileError>) {
+    private func completeLookup(_ found: Result<FileResponse, StaticFileError>) {
         self.resume { exchange, raw in
             let destination =
                 exchange.destination(with: found, raw) ?? exchange.resolveTarget(by: self.route, to: self.pools, raw)
@@ -63,7 +63,7 @@ extension FileBody {
         _ work: @escaping @Sendable () -> Void,
         then: @escaping @Sendable () -> Void
     ) {
-        SuspendedFileRequest.threads.submit { _ in
+        SuspendedFileRequest.threadPool.submit { _ in
             work()
             eventLoop.execute(then)
         }
@@ -75,7 +75,7 @@ extension Exchange {
     var awaitsDisk: Bool {
         guard let extras = self.extras else { return false }
         if case .file = extras.suspension { return true }
-        return extras.file?.awaitsDisk == true
+        return extras.fileBody?.awaitsDisk == true
     }
 
     /// Sets the idle timeout of a file response, which covers both the disk and the client.
@@ -92,8 +92,8 @@ extension Exchange {
         guard self.method == .get || self.method == .head else {
             return route.hasOnlyFiles ? .response(.error(405, header: "Allow: GET, HEAD\r\n")) : nil
         }
-        let view = self.view(raw)
-        let changes = self.extras?.rendered?.requestChanges ?? route.settings.requestChanges
+        let view = self.requestView(raw)
+        let changes = self.extras?.renderedTemplates?.requestChanges ?? route.settings.requestChanges
         let path = changes?.filePath(for: view.path) ?? Array(view.path)
         let isCompressed = self.responseRules?.compression != nil
         let query = StaticFileLookup(
@@ -104,10 +104,10 @@ extension Exchange {
             let value = self.parser.joinedValues(of: name, in: raw)
             guard isCompressed, !value.isEmpty, "\(name)" == "if-none-match" else { return value }
             self.ensureExtras().clientETags = value
-            return value.withUnsafeBytes { CompressedETag.originals(of: $0) } ?? value
+            return value.withUnsafeBytes { CompressedETag.strippingSuffixes(of: $0) } ?? value
         }
         let found = Result { () throws(StaticFileError) in
-            try self.worker.files.response(query, of: directory, on: self.worker)
+            try self.worker.fileCache.response(query, of: directory, on: self.worker)
         }
         if case .failure(.wouldBlock) = found {
             return self.suspend(.file(SuspendedFileRequest(self, raw, query, route, pools)))
@@ -125,7 +125,7 @@ extension Exchange {
             return .response(RouteResponse(status: status, head: head, body: body))
         case .success(.streamed(let status, let head, let file, let part)):
             return .file(RouteResponse(status: status, head: head), FileBody(file, part))
-        case .success(.directoryRedirect): return .response(.directoryRedirect(self.view(raw)))
+        case .success(.directoryRedirect): return .response(.directoryRedirect(self.requestView(raw)))
         case .failure(.missing): return nil
         case .failure(.forbidden): return self.fail(403, because: EACCES)
         case .failure(.tooManyOpen): return .rejection(RequestRejection(.resourcesExhausted))

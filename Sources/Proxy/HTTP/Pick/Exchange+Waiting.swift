@@ -4,18 +4,18 @@ import Routing
 
 /// Queueing for a backend with free capacity.
 extension Exchange: PoolWaiter {
-    var arrivalTime: UInt64 { self.record.started }
+    var arrivalTime: UInt64 { self.record.startedAt }
     var isWaiting: Bool {
         get { self.queueLinks.isWaiting }
         set { self.queueLinks.isWaiting = newValue }
     }
     var nextWaiter: (any PoolWaiter)? {
-        get { self.queueLinks.after }
-        set { self.queueLinks.after = newValue }
+        get { self.queueLinks.next }
+        set { self.queueLinks.next = newValue }
     }
     var previousWaiter: (any PoolWaiter)? {
-        get { self.queueLinks.before }
-        set { self.queueLinks.before = newValue }
+        get { self.queueLinks.previous }
+        set { self.queueLinks.previous = newValue }
     }
 
     func retryPick() -> Bool {
@@ -23,8 +23,8 @@ extension Exchange: PoolWaiter {
         let now = self.worker.now
         guard !self.awaitsRecovery else {
             self.leaveQueue()
-            self.tried = TriedBackends()
-            self.pick(from: pool, now: now)
+            self.triedBackends = TriedBackends()
+            self.pickBackend(from: pool, now: now)
             return true
         }
         switch self.acquire(from: pool, now: now) {
@@ -50,15 +50,19 @@ extension Exchange: PoolWaiter {
             return
         }
         self.changePool(to: successor)
-        self.machine.detached()
-        self.pick(from: successor, now: now)
+        self.stateMachine.detached()
+        self.pickBackend(from: successor, now: now)
     }
 
     /// Moves an exchange with no active attempt to the pool that replaced its pool in a reload.
     func changePool(to successor: LoopPool) {
         self.pool = successor
-        if successor.roster.sticky == nil { self.session = nil } else { self.session?.move(to: successor) }
-        self.tried = TriedBackends()
+        if successor.backendList.sticky == nil {
+            self.stickySession = nil
+        } else {
+            self.stickySession?.move(to: successor)
+        }
+        self.triedBackends = TriedBackends()
         self.backend = nil
     }
 
@@ -66,21 +70,21 @@ extension Exchange: PoolWaiter {
     ///
     /// Without a session, it prefers an available backend to which the client has a pinned connection.
     func acquire(from pool: LoopPool, now: UInt64) -> BackendPick {
-        if pool.hasDedicatedConnections, self.session?.stickyBackend == nil,
+        if pool.hasDedicatedConnections, self.stickySession?.stickyBackend == nil,
             let home = self.connection.pinnedConnections?.backend(in: pool),
-            case .backend(let lease) = pool.acquire(session: home, tried: self.tried, now: now)
+            case .backend(let lease) = pool.acquire(session: home, tried: self.triedBackends, now: now)
         {
             return .backend(lease)
         }
-        guard let session = self.session else {
-            return pool.acquire(key: self.hashKey, tried: self.tried, now: now)
+        guard let session = self.stickySession else {
+            return pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now)
         }
-        return session.acquire(from: pool, key: self.hashKey, tried: self.tried, now: now)
+        return session.acquire(from: pool, key: self.hashKey, tried: self.triedBackends, now: now)
     }
 
     /// Leases a sticky session's backend without queueing, if that backend accepts only existing sessions.
     func acquireReserved(from pool: LoopPool, now: UInt64) -> Lease? {
-        self.session?.acquireReserved(from: pool, tried: self.tried, now: now)
+        self.stickySession?.acquireReserved(from: pool, tried: self.triedBackends, now: now)
     }
 
     /// Queues the request, or rejects it if the queue is full.
@@ -97,7 +101,7 @@ extension Exchange: PoolWaiter {
         }
         self.extras?.recoveryWait = nil
         if reason != .noBackend { self.ensureExtras().priorFailure = reason }
-        self.machine.queued()
+        self.stateMachine.queued()
         self.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
         if pool.isRetired {
             self.move(to: pool.successor)
@@ -113,7 +117,7 @@ extension Exchange {
     /// The deadline for a backend to recover, and the error to report if none does.
     struct RecoveryWait {
         /// The deadline in monotonic nanoseconds.
-        let until: UInt64
+        let deadline: UInt64
         let reason: LocalResponseReason
     }
 
@@ -126,22 +130,22 @@ extension Exchange {
         // The last connect error is more informative than "no backend".
         let reason = latest == .noBackend ? awaited?.reason ?? latest : latest
         guard pool.currentSnapshot.mayRecover || latest != .noBackend,
-            let until = awaited?.until ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
-            self.machine.mayAwaitBackend, !self.connection.input.isClosed,
+            let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
+            self.stateMachine.mayAwaitRecovery, !self.connection.input.isClosed,
             pool.awaitRecovery(self, hasWaited: awaited != nil, now: now)
         else {
             self.respond(reason, now: now)
             return
         }
-        self.ensureExtras().recoveryWait = RecoveryWait(until: until, reason: reason)
-        self.machine.awaitsBackend()
+        self.ensureExtras().recoveryWait = RecoveryWait(deadline: until, reason: reason)
+        self.stateMachine.recoveryWaitBegan()
         self.connection.setDeadline(.exchange, now: now, after: until - now)
         if pool.isRetired { self.move(to: pool.successor) }
     }
 
     /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
     private func recoveryDeadline(in pool: LoopPool, after reason: LocalResponseReason, now: UInt64) -> UInt64? {
-        let end = now &+ (RetryHandler.plan(for: self, pool)?.backendWait ?? RetryPolicy.defaultWait)
+        let end = now &+ (RetryHandler.policy(for: self, pool)?.backendWait ?? RetryPolicy.defaultWait)
         switch reason {
         case .noBackend, .connectionRefused, .backendUnreachable: return end
         // Subtract the time already spent connecting.

@@ -20,7 +20,7 @@ enum RequestBuffering {
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
     static func begin(_ exchange: Exchange, for pool: LoopPool) -> Bool {
-        guard pool.settings.buffersRequests, exchange.machine.request == .receivingBody else { return false }
+        guard pool.settings.buffersRequests, exchange.stateMachine.request == .receivingBody else { return false }
         let extras = exchange.ensureExtras()
         // A body that was inspected to find the route is buffered already.
         guard extras.bufferedBodyBytes == 0 else { return false }
@@ -69,7 +69,8 @@ enum RequestBuffering {
     ///
     /// Many applications, such as WSGI and CGI ones, cannot read chunked requests.
     static func convertToContentLength(of exchange: Exchange) {
-        guard let extras = exchange.extras, extras.bufferedBodyBytes > 0, exchange.machine.request == .receivingBody,
+        guard let extras = exchange.extras, extras.bufferedBodyBytes > 0,
+            exchange.stateMachine.request == .receivingBody,
             exchange.requestBody.announcedLength == nil, var rest = exchange.connection.input.bytes
         else { return }
         var (body, payload) = (exchange.requestBody, ByteBuffer())
@@ -84,12 +85,12 @@ enum RequestBuffering {
             exchange.requestHead = Self.head(head, length: length)
             exchange.worker.buffers.recycle(head)
         }
-        extras.mirror?.changeHead { Self.head($0, length: length) }
+        extras.mirrorCopy?.changeHead { Self.head($0, length: length) }
         exchange.worker.bufferedBytes += extras.bufferedBytes - heldBefore
         payload.writeBuffer(&rest)
         exchange.connection.input.bytes = payload.readableBytes > 0 ? payload : nil
         exchange.requestBody = BodyReader(RequestFraming.length(UInt64(length)))
-        if length == 0 { exchange.machine.requestEnded() }
+        if length == 0 { exchange.stateMachine.requestEnded() }
     }
 
     /// Whether a chunked body may have trailers, which require chunked encoding.

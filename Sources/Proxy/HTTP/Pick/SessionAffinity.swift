@@ -35,8 +35,8 @@ final class SessionAffinity {
         if let index, !pool.currentSnapshot.table.takesNewWork(index) {
             let key = table.isProxyCookie ? cookies.key(of: request.client) : cookies.fallbackKey
             let stickyBackend = pool.backends[index]
-            if stickyBackend.sessions == nil { stickyBackend.sessions = RecentSessions() }
-            stickyBackend.sessions?.insert(key ?? 0, now: WallClock.seconds)
+            if stickyBackend.recentStickySessions == nil { stickyBackend.recentStickySessions = RecentSessions() }
+            stickyBackend.recentStickySessions?.insert(key ?? 0, now: WallClock.seconds)
         }
         self.isSecure = request.client.isSecure
         self.domain = table.hasDynamicDomain ? table.domain(for: request) : []
@@ -48,13 +48,13 @@ final class SessionAffinity {
         pool: LoopPool,
         _ body: (RequestRewrite) -> Void
     ) {
-        guard let table = pool.roster.sticky else {
+        guard let table = pool.backendList.sticky else {
             body(rewrite)
             return
         }
         table.name.withUnsafeBytes { name in
             var rewrite = rewrite
-            rewrite.cookie = table.isProxyCookie ? .remove(name) : .untag(name)
+            rewrite.cookieEdit = table.isProxyCookie ? .remove(name) : .untag(name)
             body(rewrite)
         }
     }
@@ -103,7 +103,7 @@ final class SessionAffinity {
     /// Adds the sticky cookie to the response head at `start`, unless the client already has it.
     func addCookie(at backend: LoopBackend?, to output: inout ByteBuffer, from start: Int, pool: LoopPool) {
         // A backend that has left the pool gets no more sessions.
-        guard let table = pool.roster.sticky, let index = backend?.index else { return }
+        guard let table = pool.backendList.sticky, let index = backend?.index else { return }
         let isStickyBackend = self.stickyBackend === backend
         pool.metrics.countSession(isStickyBackend ? .kept : self.cookies.result)
         if table.isProxyCookie {

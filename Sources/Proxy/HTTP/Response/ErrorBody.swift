@@ -40,7 +40,7 @@ struct ErrorBody {
         let builtIn =
             customOnly ? [] : ResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
         let notes = exchange.extras?.errorPageContext
-        let accept = notes?.accept ?? Self.accept(of: exchange)
+        let accept = notes?.accept ?? Self.acceptHeader(of: exchange)
         let format = accept.withUnsafeBytes {
             ResponseFormat.preferred(by: $0, among: custom.map(\.format) + builtIn)
         }
@@ -51,7 +51,7 @@ struct ErrorBody {
             phrase: "\(phrase)",
             reason: reason.map { "\($0.name)" } ?? "",
             time: exchange.worker.timestamp(),
-            requestID: exchange.extras?.rendered?.requestID ?? ""
+            requestID: exchange.extras?.renderedTemplates?.requestID ?? ""
         )
         if let page = custom.first(where: { $0.format == format }) {
             self.contentType = page.contentType
@@ -64,8 +64,8 @@ struct ErrorBody {
     }
 
     /// Returns the `Accept` value of the forwarded request head, or nothing if the head was released.
-    private static func accept(of exchange: Exchange) -> [UInt8] {
-        exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "accept", in: $0) } ?? []
+    private static func acceptHeader(of exchange: Exchange) -> [UInt8] {
+        exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.joinedValues(of: "accept", in: $0) } ?? []
     }
 }
 

@@ -14,7 +14,7 @@ extension Exchange {
     func saveResponseContext(_ raw: UnsafeRawBufferPointer, for destination: RequestDestination) {
         let rules = self.responseRules
         if let compression = rules?.compression {
-            self.coding = self.negotiateCoding(raw, among: compression.codings)
+            self.contentCoding = self.negotiateCoding(raw, among: compression.codings)
         }
         // A forwarded head still has its Accept header. A route's direct response needs an error page only if it has no
         // body.
@@ -28,15 +28,15 @@ extension Exchange {
         guard isNeeded else { return }
         var values: [CapturedVariable] = []
         if let pages = rules?.errorPages, !pages.variables.isEmpty {
-            var requestID = self.extras?.rendered?.requestID ?? ""
+            var requestID = self.extras?.renderedTemplates?.requestID ?? ""
             if requestID.isEmpty, pages.variables.contains(.requestID) {
-                requestID = RequestID.make(for: self.view(raw))
+                requestID = RequestID.make(for: self.requestView(raw))
                 // Use the same ID in the access log.
                 let extras = self.ensureExtras()
-                extras.rendered = extras.rendered ?? RouteTemplates.Expansion()
-                extras.rendered?.requestID = requestID
+                extras.renderedTemplates = extras.renderedTemplates ?? RouteTemplates.Expansion()
+                extras.renderedTemplates?.requestID = requestID
             }
-            let source = TemplateValues(request: self.view(raw), requestID: requestID)
+            let source = TemplateValues(request: self.requestView(raw), requestID: requestID)
             for value in pages.variables {
                 source.with(value) {
                     values.append(CapturedVariable(value: value, bytes: $0.map { Array($0) }, kind: $1))

@@ -5,10 +5,10 @@ import Routing
 /// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
 struct ErrorResponseWriter: Sendable {
     /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
-    private let nodeItem: String
+    private let proxyStatusName: String
 
     init(nodeName: String) {
-        self.nodeItem = Self.structuredItem(nodeName)
+        self.proxyStatusName = Self.structuredItem(nodeName)
     }
 
     /// Serializes an error response.
@@ -46,7 +46,7 @@ struct ErrorResponseWriter: Sendable {
             text.writeContentType(to: &bytes)
         }
         bytes.writeString("Content-Length: \(text.body.count)\r\n")
-        bytes.writeString("Proxy-Status: \(self.nodeItem); error=")
+        bytes.writeString("Proxy-Status: \(self.proxyStatusName); error=")
         bytes.writeStaticString(reason.errorType)
         if let retryAfter { bytes.writeString("\r\nRetry-After: \(retryAfter)") }
         bytes.writeString("\r\n")
@@ -80,7 +80,7 @@ struct ErrorResponseWriter: Sendable {
         text.writeContentType(to: &bytes)
         bytes.writeString("Content-Length: \(text.body.count)\r\n")
         bytes.writeBytes(lines)
-        bytes.writeString("Proxy-Status: \(self.nodeItem); received-status=\(status)\r\n")
+        bytes.writeString("Proxy-Status: \(self.proxyStatusName); received-status=\(status)\r\n")
         self.finishHead(&bytes, connection, strictTransport)
         if hasBody { bytes.writeBytes(text.body) }
         return bytes

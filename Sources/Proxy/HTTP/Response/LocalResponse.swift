@@ -14,13 +14,13 @@ struct LocalResponse {
     /// `retryAfter` is the `Retry-After` value in seconds, if any.
     init(_ reason: LocalResponseReason, retryAfter: Int?, for exchange: Exchange) {
         let isGRPC = exchange.connection.stream?.isGRPC == true
-        let connection = Self.connection(after: exchange, closing: reason.closesConnection)
+        let connection = Self.connectionHeader(after: exchange, closing: reason.closesConnection)
         let bytes = exchange.worker.errorResponses.response(
             reason,
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
-            strictTransport: ResponseHeadWriter.strictTransport(for: exchange),
+            strictTransport: ResponseHeadWriter.hstsValue(for: exchange),
             isGRPC: isGRPC,
             retryAfter: retryAfter,
             text: isGRPC
@@ -31,7 +31,7 @@ struct LocalResponse {
 
     /// Creates the replacement for a backend's error response, preserving the header `lines`.
     init(replacing status: Int, lines: [UInt8], for exchange: Exchange) {
-        let connection = Self.connection(after: exchange, closing: false)
+        let connection = Self.connectionHeader(after: exchange, closing: false)
         let phrase = ReasonPhrase.of(status)
         let bytes = exchange.worker.errorResponses.response(
             status: status,
@@ -40,7 +40,7 @@ struct LocalResponse {
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
-            strictTransport: ResponseHeadWriter.strictTransport(for: exchange)
+            strictTransport: ResponseHeadWriter.hstsValue(for: exchange)
         )
         self.init(status, bytes, for: exchange, connection: connection)
     }
@@ -57,19 +57,19 @@ struct LocalResponse {
                 response.setBody(ErrorBody(status, phrase))
             }
         }
-        let connection = Self.connection(after: exchange, closing: false)
-        let bytes = response.bytes(
+        let connection = Self.connectionHeader(after: exchange, closing: false)
+        let bytes = response.serialized(
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
-            strictTransport: ResponseHeadWriter.strictTransport(for: exchange)
+            strictTransport: ResponseHeadWriter.hstsValue(for: exchange)
         )
         self.init(response.status, bytes, for: exchange, connection: connection)
     }
 
     /// Returns the response's `Connection` header.
-    private static func connection(after exchange: Exchange, closing: Bool) -> DownstreamConnectionHeader {
-        let close = exchange.machine.localResponseBegan(closing: closing, draining: exchange.connection.isDraining)
+    private static func connectionHeader(after exchange: Exchange, closing: Bool) -> DownstreamConnectionHeader {
+        let close = exchange.stateMachine.localResponseBegan(closing: closing, draining: exchange.connection.isDraining)
         return close ? .close : exchange.isHTTP10 ? .keepAlive : .none
     }
 
@@ -77,8 +77,8 @@ struct LocalResponse {
     private init(_ status: Int, _ response: ByteBuffer, for exchange: Exchange, connection: DownstreamConnectionHeader)
     {
         let response = AlternativeService.adding(port: exchange.altSvcPort, to: response)
-        let (changes, rules) = (ResponseHeadWriter.changes(for: exchange), exchange.responseRules)
-        guard changes != nil || rules?.changes != nil else {
+        let (changes, rules) = (ResponseHeadWriter.headerEdits(for: exchange), exchange.responseRules)
+        guard changes != nil || rules?.responseRules != nil else {
             self.status = status
             self.bytes = response
             return
@@ -91,7 +91,7 @@ struct LocalResponse {
             guard case .complete(let length) = parser.parseResponse(raw, limits: limits, requestMethod: .head) else {
                 return (0, status)
             }
-            if let changed = ResponseRuleFilter.head(of: exchange, rules, raw) {
+            if let changed = ResponseRuleFilter.rewrittenHead(of: exchange, rules, raw) {
                 changed.withUnsafeBytes { Self.write($0, parser, connection, changes, to: &output) }
                 return (length, parser.response.status)
             }
@@ -113,7 +113,7 @@ struct LocalResponse {
         _ changes: HeaderEdits?,
         to output: inout ByteBuffer
     ) {
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.rewrittenResponseSizeMax(changes: changes)) {
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: changes)) {
             parser.writeResponse(head, framing: .noBody, connection: connection, changes: changes, into: $0)
         }
     }
@@ -122,7 +122,7 @@ struct LocalResponse {
 extension Exchange {
     /// Sends the route's direct response and ends the exchange.
     func respond(_ configured: RouteResponse, now: UInt64) {
-        guard !Tunnel.isRequired(by: self) || configured.status >= 300 else {
+        guard !Tunnel.isExtendedConnect(by: self) || configured.status >= 300 else {
             return self.respond(.notImplemented, now: now)
         }
         self.skipWholeBody()
@@ -148,7 +148,7 @@ extension RouteResponse {
     ///   - date: The `Date` value.
     ///   - strictTransport: The `Strict-Transport-Security` value to add unless the response has one.
     /// - Returns: The head and body.
-    func bytes(
+    func serialized(
         connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,

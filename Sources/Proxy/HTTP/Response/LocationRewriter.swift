@@ -11,7 +11,7 @@ enum LocationRewriter {
     /// Returns the just-parsed head with client-facing URLs, or nil if nothing changes.
     ///
     /// If a head is returned, the parser's state describes that head.
-    static func head(
+    static func rewrittenHead(
         of exchange: Exchange,
         _ rewrite: ResponseURLRewrite,
         _ raw: UnsafeRawBufferPointer,
@@ -23,15 +23,19 @@ enum LocationRewriter {
             ResponseURLRewrite.headers.contains(where: { parser.hasHeader(named: $0, in: raw) })
         else { return nil }
         var context = ResponseURLRewrite.RequestContext()
-        context.changes = exchange.extras?.rendered?.requestChanges ?? exchange.route?.requestChanges
+        context.changes = exchange.extras?.renderedTemplates?.requestChanges ?? exchange.route?.requestChanges
         context.isSecure = exchange.connection.client.isSecure
         context.isBackendSecure = pool.shared.tls != nil
-        let hosts = exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "x-forwarded-host", in: $0) }
+        let hosts = exchange.requestHead?.withUnsafeReadableBytes {
+            HeaderLines.joinedValues(of: "x-forwarded-host", in: $0)
+        }
         context.host = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
-        let port = exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "x-forwarded-port", in: $0) }
+        let port = exchange.requestHead?.withUnsafeReadableBytes {
+            HeaderLines.joinedValues(of: "x-forwarded-port", in: $0)
+        }
         context.port = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
         context.backendPort = exchange.backend?.shared.endpoint.port
-        guard let head = rewrite.head(raw, of: context) else { return nil }
+        guard let head = rewrite.rewriteHead(raw, of: context) else { return nil }
         let limits = HeadLimits(headerSize: head.count + 1, headerCount: ResponseReader.limits.headerCount)
         let outcome = head.withUnsafeBytes {
             parser.parseResponse($0, limits: limits, requestMethod: exchange.method)

@@ -26,7 +26,7 @@ enum ResponseHeadWriter {
         self.writeHead(exchange, raw, framing, connection, to: &output)
         if !exchange.parser.hasDate { self.addDate(of: exchange, to: &output) }
         if exchange.altSvcPort != 0 { AlternativeService.add(port: exchange.altSvcPort, to: &output) }
-        exchange.session?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
+        exchange.stickySession?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
         if let rules { CompressionFilter.begin(exchange, rules, &output, from: start) }
     }
 
@@ -40,28 +40,28 @@ enum ResponseHeadWriter {
     ) {
         let start = output.writerIndex
         self.writeHead(exchange, raw, .noBody, .none, to: &output)
-        Tunnel.write(name, to: &output)
-        exchange.session?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
+        Tunnel.writeUpgradeHeaders(name, to: &output)
+        exchange.stickySession?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
     }
 
     /// Writes an interim (1xx) head, to which the route's header changes do not apply.
     static func writeInterim(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, to output: inout ByteBuffer) {
         let parser = exchange.parser
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.rewrittenResponseSizeMax(changes: nil)) {
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: nil)) {
             parser.writeResponse(raw, framing: .noBody, connection: .none, changes: nil, into: $0)
         }
     }
 
     /// Returns the route's response header changes, or the listener's if there is no route.
-    static func changes(for exchange: Exchange) -> HeaderEdits? {
-        exchange.extras?.rendered?.responseChanges ?? exchange.route?.responseChanges
+    static func headerEdits(for exchange: Exchange) -> HeaderEdits? {
+        exchange.extras?.renderedTemplates?.responseChanges ?? exchange.route?.responseChanges
     }
 
     /// Returns the `Strict-Transport-Security` value to add, or nil if there is none or the route modifies that header.
-    static func strictTransport(for exchange: Exchange) -> [UInt8]? {
+    static func hstsValue(for exchange: Exchange) -> [UInt8]? {
         let connection = exchange.connection
         guard connection.isSecure, exchange.route?.responseChanges?.modifiesHSTS != true else { return nil }
-        return connection.listener.settings.strictTransport
+        return connection.listener.settings.hstsValue
     }
 
     private static func writeHead(
@@ -72,16 +72,16 @@ enum ResponseHeadWriter {
         to output: inout ByteBuffer
     ) {
         let parser = exchange.parser
-        let changes = self.changes(for: exchange)
-        guard let strictTransport = self.strictTransport(for: exchange) else {
-            output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.rewrittenResponseSizeMax(changes: changes))
+        let changes = self.headerEdits(for: exchange)
+        guard let strictTransport = self.hstsValue(for: exchange) else {
+            output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: changes))
             {
                 parser.writeResponse(raw, framing: framing, connection: connection, changes: changes, into: $0)
             }
             return
         }
         strictTransport.withUnsafeBytes { strictTransport in
-            let bound = parser.rewrittenResponseSizeMax(changes: changes, strictTransport: strictTransport)
+            let bound = parser.maxRewrittenResponseSize(changes: changes, strictTransport: strictTransport)
             output.writeWithUnsafeMutableBytes(minimumWritableBytes: bound) {
                 parser.writeResponse(
                     raw,
@@ -97,7 +97,7 @@ enum ResponseHeadWriter {
 
     /// Adds `Date` to a response that lacks it (RFC 9110 section 6.6.1).
     private static func addDate(of exchange: Exchange, to head: inout ByteBuffer) {
-        guard self.changes(for: exchange)?.modifiesDate != true else { return }
+        guard self.headerEdits(for: exchange)?.modifiesDate != true else { return }
         // The line is inserted before the empty line at the head's end.
         head.moveWriterIndex(to: head.writerIndex - 2)
         head.writeStaticString("Date: ")

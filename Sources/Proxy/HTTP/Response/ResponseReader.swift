@@ -45,7 +45,7 @@ enum ResponseReader {
 
     /// Processes as many of the backend's bytes as possible.
     static func read(_ exchange: Exchange, _ bytes: inout ByteBuffer, pool: LoopPool, now: UInt64) -> Outcome {
-        if var tail = exchange.attempt?.tail.take() {
+        if var tail = exchange.attempt?.unparsedBytes.take() {
             // Otherwise the buffer would grow to the size of the whole response.
             tail.discardReadBytes()
             tail.writeBuffer(&bytes)
@@ -55,13 +55,13 @@ enum ResponseReader {
         // The head and small body chunks are sent in one write.
         var output = worker.responseBuffers.take()
         defer { worker.responseBuffers.recycle(output) }
-        let isHeadSent = exchange.machine.response != .pending
+        let isHeadSent = exchange.stateMachine.response != .pending
         if let end = self.readHeads(exchange, &bytes, pool: pool, into: &output, now: now) { return end }
         if let failure = self.readBody(exchange, &bytes, afterHead: isHeadSent, into: &output) {
             return .invalid(failure)
         }
-        if exchange.machine.response == .receivingBody, exchange.responseBody.isComplete,
-            exchange.extras?.compressed?.isBusy != true
+        if exchange.stateMachine.response == .receivingBody, exchange.responseBody.isComplete,
+            exchange.extras?.compressedBody?.isBusy != true
         {
             exchange.writeLast(output)
             return .complete
@@ -82,15 +82,15 @@ enum ResponseReader {
         into output: inout ByteBuffer,
         now: UInt64
     ) -> Outcome? {
-        while exchange.machine.response == .pending, bytes.readableBytes > 0 {
+        while exchange.stateMachine.response == .pending, bytes.readableBytes > 0 {
             let parsed = self.parseHead(exchange, bytes)
             guard case .complete(let length, let normalized) = parsed else {
                 if case .invalid(let failure) = parsed { return .invalid(failure) }
                 return nil
             }
-            exchange.attempt?.progress.reset()
-            if exchange.machine.rules.retriesOnStatusOrTimeout,
-                let other = RetryHandler.backend(forStatusRetryOf: exchange, pool: pool, now: now)
+            exchange.attempt?.headScanProgress.reset()
+            if exchange.stateMachine.retryRules.retriesOnStatusOrTimeout,
+                let other = RetryHandler.leaseBackend(forStatusRetryOf: exchange, pool: pool, now: now)
             {
                 bytes.moveReaderIndex(forwardBy: length)
                 return .retry(other)
@@ -105,7 +105,7 @@ enum ResponseReader {
                 }
             bytes.moveReaderIndex(forwardBy: length)
             switch used {
-            case .written: if exchange.machine.response == .pending { exchange.setDeadline(now: now) }
+            case .written: if exchange.stateMachine.response == .pending { exchange.setDeadline(now: now) }
             case .replaced(let lines): return .replaced(lines: lines)
             case .unusable(let reason): return .unusable(reason)
             case .invalid(let failure): return .invalid(failure)
@@ -117,7 +117,9 @@ enum ResponseReader {
     private static func parseHead(_ exchange: Exchange, _ bytes: ByteBuffer) -> ParsedHead {
         let (parser, limits, method) = (exchange.parser, self.limits, exchange.method)
         return bytes.withUnsafeReadableBytes { raw -> ParsedHead in
-            guard exchange.attempt?.progress.mayBeComplete(raw, limits: limits) != false else { return .incomplete }
+            guard exchange.attempt?.headScanProgress.mayBeComplete(raw, limits: limits) != false else {
+                return .incomplete
+            }
             switch parser.parseResponse(raw, limits: limits, requestMethod: method) {
             case .incomplete: return .incomplete
             case .complete(let length): return .complete(length: length, normalized: nil)
@@ -149,7 +151,7 @@ enum ResponseReader {
         }
         let isRedirect = 301...303 ~= status || 307...308 ~= status
         if isRedirect || rules?.urlRewrite != nil,
-            let head = LocationRewriter.head(
+            let head = LocationRewriter.rewrittenHead(
                 of: exchange,
                 rules?.urlRewrite ?? LocationRewriter.defaultRewrite,
                 raw,
@@ -171,11 +173,13 @@ enum ResponseReader {
         into output: inout ByteBuffer,
         now: UInt64
     ) -> HeadDisposition {
-        if let rules, let lines = ErrorInterceptor.lines(of: exchange, rules, raw) { return .replaced(lines: lines) }
+        if let rules, let lines = ErrorInterceptor.preservedHeaderLines(of: exchange, rules, raw) {
+            return .replaced(lines: lines)
+        }
         let head = exchange.parser.response
-        if Tunnel.isRequired(by: exchange), 200..<300 ~= head.status { return .unusable(.notImplemented) }
+        if Tunnel.isExtendedConnect(by: exchange), 200..<300 ~= head.status { return .unusable(.notImplemented) }
         let isUnframed = head.framing == .untilClose || head.framing == .chunked
-        let action = exchange.machine.responseHead(
+        let action = exchange.stateMachine.responseHead(
             status: head.status,
             keepAlive: head.keepAlive,
             endsByClosing: exchange.isHTTP10 && isUnframed,
@@ -189,7 +193,7 @@ enum ResponseReader {
         case .forward(let close):
             self.beginResponse(exchange, head, raw, pool: pool, now: now)
             exchange.isCloseDelimited = exchange.isHTTP10 && isUnframed
-            if let changed = ResponseRuleFilter.head(of: exchange, rules, raw) {
+            if let changed = ResponseRuleFilter.rewrittenHead(of: exchange, rules, raw) {
                 exchange.record.status = exchange.parser.response.status
                 changed.withUnsafeBytes {
                     ResponseHeadWriter.write(exchange, $0, close: close, rules, pool: pool, to: &output)
@@ -215,11 +219,11 @@ enum ResponseReader {
         now: UInt64
     ) {
         exchange.record.status = head.status
-        exchange.record.responseStarted = now
+        exchange.record.responseStartedAt = now
         exchange.responseBody = BodyReader(head.framing)
         if head.framing == .chunked { self.expectTrailers(of: exchange, raw) }
         if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
-        if let extras = exchange.extras { RetryHandler.release(extras, pool: pool) }
+        if let extras = exchange.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
     }
 
     /// Decides which trailers of a chunked response are forwarded.
@@ -229,7 +233,7 @@ enum ResponseReader {
         rules.staySeparateFromHeaders = exchange.connection.stream != nil
         exchange.responseBody.setTrailerRules(rules)
         guard exchange.parser.response.connectionListsHeaders else { return }
-        exchange.ensureExtras().responseHopNames = exchange.parser.connectionHeaderNames(in: raw)
+        exchange.ensureExtras().droppedResponseTrailers = exchange.parser.connectionHeaderNames(in: raw)
     }
 
     // MARK: Bodies
@@ -243,15 +247,15 @@ enum ResponseReader {
         afterHead isHeadSent: Bool,
         into output: inout ByteBuffer
     ) -> InvalidResponseError? {
-        let compressed = exchange.extras?.compressed
-        guard exchange.machine.response != .pending, !exchange.responseBody.isComplete,
+        let compressed = exchange.extras?.compressedBody
+        guard exchange.stateMachine.response != .pending, !exchange.responseBody.isComplete,
             compressed != nil || !exchange.responseBody.copyRest(&bytes, into: &output, max: self.maxCoalescedChunkSize)
         else { return nil }
         var isHeadSent = isHeadSent
-        let isPlain = exchange.isHTTP10 || exchange.machine.isTunnel || compressed != nil
+        let isPlain = exchange.isHTTP10 || exchange.stateMachine.isTunnel || compressed != nil
         let encoding: BodyReader.Encoding =
             isPlain ? .plain : exchange.responseBody.endsByClosing ? .chunked : .asReceived
-        let hopNames = exchange.extras?.responseHopNames ?? HeaderNameSet()
+        let hopNames = exchange.extras?.droppedResponseTrailers ?? HeaderNameSet()
         let result = exchange.responseBody.read(&bytes, as: encoding, hopNames: hopNames) { chunk in
             if let compressed {
                 compressed.add(chunk)
@@ -270,7 +274,7 @@ enum ResponseReader {
         guard case .failed = result else { return nil }
         if !isHeadSent {
             // The head and the body before the error are still in `output`, and are discarded.
-            exchange.machine.responseRetracted()
+            exchange.stateMachine.responseRetracted()
             exchange.record.status = 0
         } else if output.readableBytes > 0 {
             exchange.write(output)

@@ -8,13 +8,15 @@ enum ResponseRuleFilter {
     /// Returns the just-parsed head with the rules applied, or nil if none matches.
     ///
     /// If a head is returned, the parser's state describes that head.
-    static func head(of exchange: Exchange, _ rules: ResponsePolicy?, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
+    static func rewrittenHead(of exchange: Exchange, _ rules: ResponsePolicy?, _ raw: UnsafeRawBufferPointer)
+        -> [UInt8]?
+    {
         // gRPC has its own status codes.
-        guard let changes = rules?.changes, exchange.connection.stream?.isGRPC != true else { return nil }
-        let (parser, budget) = (exchange.parser, exchange.worker.scanBudget)
+        guard let changes = rules?.responseRules, exchange.connection.stream?.isGRPC != true else { return nil }
+        let (parser, budget) = (exchange.parser, exchange.worker.matchBudget)
         budget.reset()
         let status = parser.response.status
-        let head = changes.head(raw, status: status, now: Int(WallClock.seconds), budget)
+        let head = changes.rewriteHead(raw, status: status, now: Int(WallClock.seconds), budget)
         guard let head else { return nil }
         let limits = HeadLimits(headerSize: head.count + 1, headerCount: 1_000)
         let outcome = head.withUnsafeBytes { parser.parseResponse($0, limits: limits, requestMethod: exchange.method) }

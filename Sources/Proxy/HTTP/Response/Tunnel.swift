@@ -12,27 +12,27 @@ enum Tunnel {
     // MARK: The request
 
     /// Whether the request is an extended CONNECT, where any 2xx means that the tunnel is open.
-    static func isRequired(by exchange: Exchange) -> Bool { exchange.connection.stream?.requestsUpgrade == true }
+    static func isExtendedConnect(by exchange: Exchange) -> Bool { exchange.connection.stream?.requestsUpgrade == true }
 
     /// Returns the allowed protocol that the client's `Upgrade` header requests, in the client's spelling.
     static func requestedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let protocols = exchange.route?.upgrades ?? exchange.connection.listener.settings.upgrades
-        return protocols.requested(by: exchange.parser, in: raw).map { Array($0.slice(of: raw)) }
+        return protocols.protocolRequested(by: exchange.parser, in: raw).map { Array($0.slice(of: raw)) }
     }
 
     /// Whether the backend request includes an upgrade.
-    static func isRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgrade != nil }
+    static func isRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgradeProtocol != nil }
 
     /// Whether an upgrade to an HTTP/2 backend fell back to HTTP/1.1.
     ///
     /// If that fails too, the protocol is unsupported.
     static func isHTTP1Fallback(_ exchange: Exchange, pool: LoopPool) -> Bool {
-        pool.http2 != nil && exchange.backend?.lacksExtendedConnect == true && self.isRequested(by: exchange)
-            && exchange.machine.response == .pending
+        pool.http2Pool != nil && exchange.backend?.lacksExtendedConnect == true && self.isRequested(by: exchange)
+            && exchange.stateMachine.response == .pending
     }
 
     /// Adds `Connection` and `Upgrade` headers to a request or response head.
-    static func write(_ name: [UInt8], to head: inout ByteBuffer) {
+    static func writeUpgradeHeaders(_ name: [UInt8], to head: inout ByteBuffer) {
         // Insert the headers before the empty line that ends the head.
         head.moveWriterIndex(to: head.writerIndex - 2)
         head.writeStaticString("Connection: Upgrade\r\nUpgrade: ")
@@ -43,7 +43,7 @@ enum Tunnel {
     /// Returns the protocol accepted by the just-parsed response, or nil if it is not the requested one.
     static func agreedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let parser = exchange.parser
-        guard let name = exchange.extras?.upgrade, name.withUnsafeBytes({ parser.upgrades(to: $0, in: raw) }),
+        guard let name = exchange.extras?.upgradeProtocol, name.withUnsafeBytes({ parser.upgrades(to: $0, in: raw) }),
             exchange.connection.stream?.isUpgradeAccepted(by: parser, in: raw) != false
         else { return nil }
         return name
@@ -60,17 +60,17 @@ enum Tunnel {
     }
 
     /// Propagates the client's half-close to the backend.
-    static func clientFinished(in exchange: Exchange, now: UInt64) {
-        exchange.machine.requestEnded()
+    static func clientHalfClosed(in exchange: Exchange, now: UInt64) {
+        exchange.stateMachine.requestEnded()
         exchange.setDeadline(now: now)
         exchange.attempt?.needsFlush = false
         exchange.upstream?.endOutput()
     }
 
     /// Propagates the backend's half-close to the client.
-    static func backendFinished(in exchange: Exchange, now: UInt64) {
-        guard exchange.machine.response == .tunnel else { return }
-        exchange.machine.backendFinished()
+    static func backendHalfClosed(in exchange: Exchange, now: UInt64) {
+        guard exchange.stateMachine.response == .tunnel else { return }
+        exchange.stateMachine.backendHalfClosed()
         exchange.setDeadline(now: now)
         exchange.connection.endOutput()
     }
@@ -81,8 +81,8 @@ enum Tunnel {
     /// Returns the failure reason, or nil for a clean close.
     static func backendClosed(of exchange: Exchange, error: (any Error)?) -> LocalResponseReason? {
         // After the backend's half-close, a close or reset is not a failure.
-        let isBroken = (error is IOError || error is HTTP2BackendError) && exchange.machine.response == .tunnel
-        if isBroken { exchange.connection.stream?.tunnelBroke() }
+        let isBroken = (error is IOError || error is HTTP2BackendError) && exchange.stateMachine.response == .tunnel
+        if isBroken { exchange.connection.stream?.markTunnelBroken() }
         return isBroken ? .connectionTerminated : nil
     }
 
@@ -97,19 +97,19 @@ enum Tunnel {
 extension Exchange {
     /// Turns the two connections into a tunnel after the backend's 101.
     func openTunnel(by pool: LoopPool, now: UInt64) {
-        self.machine.tunnelOpened()
+        self.stateMachine.tunnelOpened()
         self.upstream?.allowHalfClosure()
         self.requestBody = BodyReader(ResponseFraming.untilClose)
         self.responseBody = BodyReader(ResponseFraming.untilClose)
         self.releaseReplayBuffers()
-        if let extras = self.extras { RetryHandler.release(extras, pool: pool) }
+        if let extras = self.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
         self.record.status = 101
-        self.record.responseStarted = now
+        self.record.responseStartedAt = now
         if let backend = self.backend { pool.recordSuccess(backend: backend) }
         // Counted now and not at the end, which may be days away.
         pool.metrics.countResponse(status: 101)
-        pool.metrics.duration.record(nanoseconds: now &- self.record.started)
-        self.connection.listener.metrics.tunnels += 1
+        pool.metrics.duration.record(nanoseconds: now &- self.record.startedAt)
+        self.connection.listener.metrics.openTunnels += 1
         if self.span != nil { ExchangeTracing.tunnelOpened(for: self) }
     }
 }

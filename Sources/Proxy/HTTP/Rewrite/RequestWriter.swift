@@ -25,16 +25,16 @@ enum RequestWriter {
         maxForwards: UInt64?
     ) -> ByteBuffer {
         var rewritten = exchange.worker.buffers.take()
-        let closeUpstream = pool.settings.keepalive == 0 && upgrade == nil
+        let closeUpstream = pool.settings.maxIdleConnections == 0 && upgrade == nil
         self.withRewrite(exchange, raw, pool, forwarding, closeUpstream: closeUpstream, maxForwards: maxForwards) {
             rewrite in
-            if exchange.session?.cookies.hasCookie == true {
+            if exchange.stickySession?.cookies.hasCookie == true {
                 SessionAffinity.withCookieEdit(rewrite, pool: pool) { self.append($0, raw, exchange, to: &rewritten) }
             } else {
                 self.append(rewrite, raw, exchange, to: &rewritten)
             }
         }
-        if let upgrade { Tunnel.write(upgrade, to: &rewritten) }
+        if let upgrade { Tunnel.writeUpgradeHeaders(upgrade, to: &rewritten) }
         return rewritten
     }
 
@@ -57,7 +57,7 @@ enum RequestWriter {
         _ parser: HeadParser,
         to output: inout ByteBuffer
     ) {
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.rewrittenRequestSizeMax(rewrite)) {
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenRequestSize(rewrite)) {
             parser.writeRequest(raw, rewrite, into: $0)
         }
     }
@@ -88,12 +88,12 @@ enum RequestWriter {
                 rewrite.via = via[exchange.version].bytes
             }
             if let route = exchange.route { rewrite.changes = route.requestChanges }
-            if let written = exchange.extras?.rendered?.requestChanges { rewrite.changes = written }
+            if let written = exchange.extras?.renderedTemplates?.requestChanges { rewrite.changes = written }
             if let changes = forwarding.changes { rewrite.changes = changes }
             rewrite.dropsExpect = forwarding.handlesExpect
             if forwarding.hasSplitCookie { rewrite.internalCookie = SplitCookie.nameBytes }
             if let origin = connection.origin, !connection.client.trustedHeaders.isEmpty {
-                var peer = origin.peerText
+                var peer = origin.peerAddressString
                 peer.withUTF8 { peer in
                     rewrite.peerAddress = UnsafeRawBufferPointer(peer)
                     let trusted = connection.listener.settings.trustedProxies
@@ -135,14 +135,14 @@ extension Exchange {
     /// Returns the route's request changes plus the identity headers, or nil if the route's changes suffice.
     ///
     /// Identity headers sent by the client are replaced with the authenticated values.
-    func changes(adding identity: IdentityHeaders, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
+    func requestChanges(adding identity: IdentityHeaders, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
         let parser = self.parser
         var sent: [String] = []
         for index in 0..<parser.headerCount {
             let name = parser.header(index).name.slice(of: raw)
             if identity.names.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
         }
-        let changes = self.extras?.rendered?.requestChanges ?? self.route?.requestChanges
+        let changes = self.extras?.renderedTemplates?.requestChanges ?? self.route?.requestChanges
         let all = identity.lines.all
         if changes == nil, sent.isEmpty { return all.isEmpty ? nil : identity.lines.requestChanges }
         // Headers set by the route take precedence; their templates may use the identity.
@@ -162,6 +162,6 @@ extension Exchange {
         self.requestBody.setTrailerRules(rules)
         let identity = self.identityHeaders?.names ?? HeaderNameSet()
         guard self.parser.request.connectionListsHeaders || !identity.isEmpty else { return }
-        self.ensureExtras().requestHopNames = self.parser.connectionHeaderNames(in: raw).union(identity)
+        self.ensureExtras().droppedRequestTrailers = self.parser.connectionHeaderNames(in: raw).union(identity)
     }
 }

@@ -97,7 +97,8 @@ enum Authentication {
             guard case .forwardAuth(let service)? = suspended.route?.access.authMethod else { return }
             let subrequest = suspended.withView { service.subrequest(about: $0) }
             let client = exchange.connection
-            SubrequestConnection.send(subrequest, for: client, by: service.listener(client.listener)) { bytes in
+            SubrequestConnection.send(subrequest, for: client, by: service.subrequestListener(client.listener)) {
+                bytes in
                 guard suspended.isWaiting else { return }
                 let response = bytes.flatMap { ForwardAuthResponse($0, parser: exchange.parser) }
                 guard let response else {
@@ -125,7 +126,7 @@ extension Exchange {
     /// Calls `body` with the token query parameter removed from the head and passed separately.
     ///
     /// Browsers cannot set headers on WebSockets, server-sent events or downloads, but URLs are widely logged.
-    func withoutToken(
+    func withTokenRemoved(
         _ route: RouteMatchResult,
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer, _ token: [UInt8]?) -> RequestDestination
@@ -133,11 +134,11 @@ extension Exchange {
         let listener = self.connection.listener
         guard listener.settings.tokenParameters != nil, self.parser.request.hasQuery,
             case .actions(let index, let group) = route.target,
-            let name = listener.access(by: listener.settings.router.actions(index, group: group))?.tokenParameter
+            let name = listener.accessPolicy(by: listener.settings.router.actions(index, group: group))?.tokenParameter
         else { return body(raw, nil) }
-        let token = QueryPairs(self.parser.request.query.slice(of: raw)).withFirst(name) { $0.map { Array($0) } }
+        let token = QueryPairs(self.parser.request.query.slice(of: raw)).withFirstValue(name) { $0.map { Array($0) } }
         guard let token else { return body(raw, nil) }
-        return EditedRequestHead.use(without: [name], for: self, raw) { body($0, token) }
+        return EditedRequestHead.withEdit(without: [name], for: self, raw) { body($0, token) }
             ?? .rejection(RequestRejection(.malformedRequest))
     }
 
@@ -148,17 +149,20 @@ extension Exchange {
     ) -> Result {
         let listener = self.connection.listener
         guard self.parser.request.hasQuery else { return body(raw) }
-        let isOIDCEndpoint = listener.settings.oidcAuthenticators?.flows(matching: self.view(raw)).isEmpty == false
+        let isOIDCEndpoint =
+            listener.settings.oidcAuthenticators?.flows(matching: self.requestView(raw)).isEmpty == false
         guard let names = isOIDCEndpoint ? OIDCLoginFlow.secretParameters : listener.settings.tokenParameters else {
             return body(raw)
         }
-        return EditedRequestHead.use(without: names, for: self, raw, body) ?? body(raw)
+        return EditedRequestHead.withEdit(without: names, for: self, raw, body) ?? body(raw)
     }
 
     /// Adds the identity headers of the request's host to those that the listener strips.
-    func hideHostScopedIdentity(_ raw: UnsafeRawBufferPointer, routeAt place: RouteLocation) {
+    func stripHostIdentityHeaders(_ raw: UnsafeRawBufferPointer, routeAt place: RouteLocation) {
         let listener = self.connection.listener
-        guard let names = listener.settings.routes.hostScopedHeaders(for: self.view(raw), at: place) else { return }
+        guard let names = listener.settings.routes.hostScopedHeaders(for: self.requestView(raw), at: place) else {
+            return
+        }
         self.identity.headers = IdentityHeaders(listener.identityHeaders, adding: names, .none)
     }
 
@@ -170,7 +174,7 @@ extension Exchange {
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination {
         let lookup = Authentication.lookUp(
-            at: self.view(raw),
+            at: self.requestView(raw),
             token: token,
             cookies: self.identity.cookies,
             by: auth,
@@ -184,7 +188,7 @@ extension Exchange {
     ///
     /// Returns nil for other requests.
     func handleOIDCEndpoint(_ raw: UnsafeRawBufferPointer) -> RequestDestination? {
-        let request = self.view(raw)
+        let request = self.requestView(raw)
         guard let clients = self.connection.listener.settings.oidcAuthenticators?.flows(matching: request),
             let step = clients.first?.endpoint(at: request.path)
         else { return nil }
@@ -204,7 +208,7 @@ extension Exchange {
             guard let route else { return .rejection(RequestRejection(.internalError)) }
             // From here on, the request has its identity headers.
             self.identity.user = client.user
-            let names = route.access.identityNames
+            let names = route.access.identityHeaderNames
             if !names.isEmpty {
                 self.identity.headers = IdentityHeaders(self.identityHeaders, adding: names, client.identityHeaders)
             }
@@ -221,7 +225,8 @@ extension Exchange {
             let extras = self.ensureExtras()
             extras.errorDetail = InvalidResponseError(cause)
             extras.hasFailedLogin =
-                response.status == 401 && Authentication.authorization.withFirst(in: self.view(raw)) { $0 != nil }
+                response.status == 401
+                && Authentication.authorization.withFirstValue(in: self.requestView(raw)) { $0 != nil }
             if route == nil, response.status == 400 || response.status == 403 { extras.hasFailedLogin = true }
             return .response(response)
         case .unavailable(let cause):

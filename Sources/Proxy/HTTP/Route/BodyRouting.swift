@@ -14,8 +14,8 @@ enum BodyRouting {
             head: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: raw[..<parser.headLength])),
             headLimits: listener.settings.headLimits,
             framing: parser.request.framing,
-            limit: listener.settings.router.bodyLimit,
-            routingCost: exchange.worker.scanBudget.used
+            maxPayloadBytes: listener.settings.router.bodyLimit,
+            routingCost: exchange.worker.matchBudget.usedNanoseconds
         )
         inspector.deferredLimits = search.deferredLimits
         inspector.handlesExpect = parser.request.expectsContinue
@@ -69,7 +69,11 @@ enum BodyRouting {
                 let body = isWhole ? RequestBodyView.whole(payload) : .unusable
                 return exchange.findRoute(
                     raw,
-                    RoutingContext(body: body, cost: inspector.routingCost, deferredLimits: inspector.deferredLimits)
+                    RoutingContext(
+                        body: body,
+                        spentBudget: inspector.routingCost,
+                        deferredLimits: inspector.deferredLimits
+                    )
                 )
             }
         }

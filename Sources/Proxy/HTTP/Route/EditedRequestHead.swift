@@ -9,14 +9,14 @@ enum EditedRequestHead {
     ///
     /// The original head is parsed again afterwards, because later steps such as logging use it. Returns nil if the
     /// path cannot be normalized or the result is not a valid request.
-    static func use<Result>(
+    static func withEdit<Result>(
         _ normalization: PathNormalization,
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
         let path = exchange.parser.request.path
-        return self.use(
+        return self.withEdit(
             for: exchange,
             raw,
             in: path,
@@ -28,7 +28,7 @@ enum EditedRequestHead {
     /// Calls `body` with the given query parameters removed.
     ///
     /// `names` are unescaped.
-    static func use<Result>(
+    static func withEdit<Result>(
         without names: Set<[UInt8]>,
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -38,7 +38,7 @@ enum EditedRequestHead {
         let rest = QueryPairs(request.query.slice(of: raw)).queryString(without: names)
         let query = rest.isEmpty ? [] : [UInt8(ascii: "?")] + rest
         let range = ByteRange(from: request.path.end, to: request.target.end)
-        return self.use(
+        return self.withEdit(
             for: exchange,
             raw,
             in: range,
@@ -52,7 +52,7 @@ enum EditedRequestHead {
     /// Calls `body` with a byte range replaced.
     ///
     /// The replacement must not be longer than the original.
-    static func use<Result>(
+    static func withEdit<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         in range: ByteRange,
@@ -61,11 +61,11 @@ enum EditedRequestHead {
     ) -> Result? {
         let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.headLimits)
         defer { _ = parser.parseRequest(raw, limits: limits) }
-        return self.useWithoutRestoring(for: exchange, raw, in: range, write: write, body)
+        return self.withEditWithoutRestoring(for: exchange, raw, in: range, write: write, body)
     }
 
     /// Calls `body` with a byte range replaced, without parsing the original head again afterwards.
-    static func useWithoutRestoring<Result>(
+    static func withEditWithoutRestoring<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         in range: ByteRange,

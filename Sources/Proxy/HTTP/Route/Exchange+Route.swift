@@ -16,10 +16,10 @@ extension Exchange {
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination {
         self.setRoute(route, raw)
-        let access = self.connection.listener.access(by: route)
-        let isPreflight = access?.corsRules != nil && CORSFilter.isPreflight(self.view(raw))
+        let access = self.connection.listener.accessPolicy(by: route)
+        let isPreflight = access?.corsRules != nil && CORSFilter.isPreflight(self.requestView(raw))
         let authMethod = isPreflight ? nil : access?.authMethod
-        let names = authMethod == nil ? nil : access?.identityNames
+        let names = authMethod == nil ? nil : access?.identityHeaderNames
         let limits = search.deferredLimits.isEmpty ? route.limits : search.deferredLimits + route.limits
         let verdict = self.checkLimits(limits, raw, awaiting: names)
         if let rejection = verdict.rejection { return .rejection(rejection) }
@@ -59,7 +59,7 @@ extension Exchange {
     func resolveTarget(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer)
         -> RequestDestination
     {
-        if let rendered = self.extras?.rendered {
+        if let rendered = self.extras?.renderedTemplates {
             if rendered.isRejected { return .rejection(RequestRejection(.malformedRequest)) }
             if let response = rendered.response { return .response(response) }
         }
@@ -69,17 +69,19 @@ extension Exchange {
         case .pool(let pool): index = pool
         case .split(let split):
             let (number, hasCookie) = self.splitNumber(split, raw)
-            let share = split.share(for: number)
+            let share = split.target(for: number)
             guard let pool = share?.pool else { return .response(.error(share?.status ?? 503)) }
             index = pool
             forwarding.hasSplitCookie = hasCookie
-        case .named(let pool):
+        case .dynamicPool(let pool):
             // This fails only if the pool name depends on the authenticated identity.
-            guard let pool = pool.index(for: self.view(raw)) else { return .rejection(RequestRejection(.noRoute)) }
+            guard let pool = pool.index(for: self.requestView(raw)) else {
+                return .rejection(RequestRejection(.noRoute))
+            }
             index = pool
         case .redirect(let redirect):
             // A redirect fails only if the request has no host.
-            return redirect.response(self.view(raw)).map { .response($0) } ?? .unrouted(.malformedRequest)
+            return redirect.response(self.requestView(raw)).map { .response($0) } ?? .unrouted(.malformedRequest)
         case .respond(let fixed): return .response(fixed.response)
         }
         self.usePool(pools[index])
@@ -92,7 +94,7 @@ extension Exchange {
         _ raw: UnsafeRawBufferPointer
     ) -> (number: UInt64, hasCookie: Bool) {
         if case .none = split.key { return (self.worker.random.next(), false) }
-        let request = self.view(raw)
+        let request = self.requestView(raw)
         let cookie = SplitCookie.value(in: request)
         if let number = cookie.flatMap(SplitCookie.number) { return (number, true) }
         if let key = split.key.keyIfPresent(request) { return (WeightedSplit.mix(key), cookie != nil) }
@@ -117,13 +119,13 @@ extension Exchange {
     func findRouteForRejection(_ raw: UnsafeRawBufferPointer) {
         let router = self.connection.listener.settings.router
         guard router.modifiesResponses else { return }
-        let budget = self.worker.scanBudget
+        let budget = self.worker.matchBudget
         budget.reset()
-        let target = router.target(for: self.view(raw), body: .unusable, budget: budget)
+        let target = router.target(for: self.requestView(raw), body: .unusable, budget: budget)
         if case .actions(let index, let group) = target {
             self.setRoute(router.actions(index, group: group), raw)
         } else if target == .hasDotSegments {
-            _ = EditedRequestHead.use(.removeDotSegments, for: self, raw) { self.findRouteForRejection($0) }
+            _ = EditedRequestHead.withEdit(.removeDotSegments, for: self, raw) { self.findRouteForRejection($0) }
         }
     }
 
@@ -131,8 +133,8 @@ extension Exchange {
     private func setRoute(_ route: RouteActions, _ raw: UnsafeRawBufferPointer) {
         self.route = route.settings
         // Discard the listener-level changes made before there was a route.
-        self.extras?.rendered?.responseChanges = nil
-        let access = self.connection.listener.access(by: route)
+        self.extras?.renderedTemplates?.responseChanges = nil
+        let access = self.connection.listener.accessPolicy(by: route)
         if let templates = route.templates {
             self.write(templates, access, raw)
         } else if let origins = access?.corsRules {
@@ -142,18 +144,18 @@ extension Exchange {
 
     /// Renders the route's templates, replacing earlier results.
     private func write(_ templates: RouteTemplates, _ access: RouteAccessPolicy?, _ raw: UnsafeRawBufferPointer) {
-        let known = self.extras?.rendered?.requestID
-        let requestID = templates.needsRequestID ? known ?? RequestID.make(for: self.view(raw)) : ""
-        var rendered = templates.expand(self.view(raw), requestID: requestID)
+        let known = self.extras?.renderedTemplates?.requestID
+        let requestID = templates.needsRequestID ? known ?? RequestID.make(for: self.requestView(raw)) : ""
+        var rendered = templates.expand(self.requestView(raw), requestID: requestID)
         rendered.requestID = rendered.requestID ?? known
-        self.ensureExtras().rendered = rendered
+        self.ensureExtras().renderedTemplates = rendered
         if let origins = access?.corsRules {
             self.write(origins, raw)
         }
     }
 
     private func write(_ origins: CORSRules, _ raw: UnsafeRawBufferPointer) {
-        self.write(CORSFilter.lines(of: origins, for: self.view(raw)))
+        self.write(CORSFilter.responseHeaders(of: origins, for: self.requestView(raw)))
     }
 
     private func write(_ lines: [CORSRules.Line]) {
@@ -168,9 +170,10 @@ extension Exchange {
     /// A preflight succeeds if the rules apply to all routes, so that the page can see the actual "no route" error.
     func applyListenerCORS(_ destination: RequestDestination, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
         guard let origins = self.connection.listener.settings.cors else { return destination }
-        self.extras?.rendered?.responseChanges = nil
+        self.extras?.renderedTemplates?.responseChanges = nil
         self.write(origins.rules, raw)
-        guard case .unrouted(.noRoute) = destination, origins.appliesToAllRoutes, CORSFilter.isPreflight(self.view(raw))
+        guard case .unrouted(.noRoute) = destination, origins.appliesToAllRoutes,
+            CORSFilter.isPreflight(self.requestView(raw))
         else {
             return destination
         }
@@ -180,7 +183,7 @@ extension Exchange {
     /// Adds CORS headers so that scripts can read the error for an oversized or malformed head.
     func addCORSHeaders(of head: ByteBuffer) {
         guard let rules = self.connection.listener.settings.cors?.rules,
-            let origin = head.withUnsafeReadableBytes({ HeaderLines.list(of: "origin", in: $0) })
+            let origin = head.withUnsafeReadableBytes({ HeaderLines.joinedValues(of: "origin", in: $0) })
         else { return }
         self.write(rules.responseHeaders(to: origin))
     }
@@ -188,21 +191,21 @@ extension Exchange {
     /// Changes response headers in addition to the route's changes, for proxied and local responses.
     func modifyResponseHeaders(dropping names: [String] = [], adding lines: [RawHeader]) {
         let extras = self.ensureExtras()
-        var rendered = extras.rendered ?? RouteTemplates.Expansion()
+        var rendered = extras.renderedTemplates ?? RouteTemplates.Expansion()
         let current = rendered.responseChanges ?? self.route?.responseChanges
         rendered.responseChanges = HeaderEdits(current, dropping: names, adding: lines)
-        extras.rendered = rendered
+        extras.renderedTemplates = rendered
     }
 }
 
 /// The ID that identifies a request in logs, in error pages and to backends.
 enum RequestID {
-    private static let field = RequestHeaderLookup("x-request-id")
+    private static let requestIDHeader = RequestHeaderLookup("x-request-id")
 
     /// A trusted proxy's X-Request-ID, or else a random number.
     static func make(for request: RequestView) -> String {
         if !request.client.trustedHeaders.isEmpty {
-            let forwarded = self.field.withFirst(in: request) { value in
+            let forwarded = self.requestIDHeader.withFirstValue(in: request) { value in
                 value.map { String(decoding: $0, as: UTF8.self) }
             }
             if let forwarded, !forwarded.isEmpty { return forwarded }

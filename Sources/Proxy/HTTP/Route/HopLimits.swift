@@ -14,7 +14,7 @@ enum HopLimits {
         /// Forward the request with this `Max-Forwards` value, if it has one.
         case forwarded(left: UInt64?)
         /// The request has already passed through here.
-        case looping
+        case loopDetected
         /// `Max-Forwards` is 0, so this node responds.
         case finalRecipient(RouteResponse)
     }
@@ -25,13 +25,13 @@ enum HopLimits {
         _ raw: UnsafeRawBufferPointer,
         _ token: @autoclosure () -> CDNLoopToken
     ) -> Verdict {
-        if parser.hasCDNLoop, parser.containsLoopToken(token(), in: raw) { return .looping }
+        if parser.hasCDNLoop, parser.containsLoopToken(token(), in: raw) { return .loopDetected }
         let method = parser.request.method
         guard method == .options || method == .trace, let left = parser.maxForwards(in: raw) else {
             return .forwarded(left: nil)
         }
         guard left == 0 else { return .forwarded(left: left - 1) }
-        return .finalRecipient(method == .trace ? .reflecting(parser, raw) : .optionsResponse)
+        return .finalRecipient(method == .trace ? .traceResponse(parser, raw) : .optionsResponse)
     }
 }
 
@@ -43,7 +43,7 @@ extension RouteResponse {
 
     /// The response to a TRACE request addressed to this node: the request without sensitive headers (RFC 9110 section
     /// 9.3.8).
-    fileprivate static func reflecting(_ parser: HeadParser, _ raw: UnsafeRawBufferPointer) -> RouteResponse {
+    fileprivate static func traceResponse(_ parser: HeadParser, _ raw: UnsafeRawBufferPointer) -> RouteResponse {
         var body: [UInt8] = []
         let request = parser.request
         body += request.methodName.slice(of: raw)

@@ -20,7 +20,8 @@ enum RouteFinder {
     ) -> RoutingResult {
         let found = router.find(request, body: body, budget: budget)
         if found.target == .hasDotSegments { return .needsNormalization(.removeDotSegments) }
-        if router.dependsOnPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0,
+        if router.dependsOnPath,
+            RequestPath.extraLeadingSlashCount(request.parser.request.path.slice(of: request.bytes)) > 0,
             router.dependsOnPath(of: request)
         {
             // Many URL parsers treat the text after `//` as a host, and would see a different path.
@@ -44,7 +45,7 @@ enum PathNormalization {
     func write(_ path: UnsafeRawBufferPointer, into memory: UnsafeMutableRawBufferPointer) -> Int? {
         switch self {
         case .removeDotSegments: DotSegments.resolve(path, into: memory)
-        case .mergeLeadingSlashes: RequestPath.writeWithOneSlash(path, into: memory)
+        case .mergeLeadingSlashes: RequestPath.collapseLeadingSlashes(path, into: memory)
         }
     }
 }
@@ -53,7 +54,7 @@ enum PathNormalization {
 struct RoutingContext {
     let body: RequestBodyView
     /// The routing budget already spent; see ``MatchBudget/used``.
-    var cost: Int64 = 0
+    var spentBudget: Int64 = 0
     /// See ``Admission/Verdict/deferredLimits``.
     var deferredLimits: [RequestLimit] = []
 }

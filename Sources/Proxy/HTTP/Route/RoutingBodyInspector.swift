@@ -24,7 +24,7 @@ struct RoutingBodyInspector {
     /// The limits that the head was parsed with.
     let headLimits: HeadLimits
     /// The maximum number of payload bytes to inspect.
-    let limit: Int
+    let maxPayloadBytes: Int
     /// The routing budget already spent on the head; see ``MatchBudget/used``.
     let routingCost: Int64
     /// See ``Admission/Verdict/deferredLimits``.
@@ -37,10 +37,10 @@ struct RoutingBodyInspector {
     /// Bytes on the wire that were read so far.
     private(set) var scannedBytes = 0
 
-    init(head: ByteBuffer, headLimits: HeadLimits, framing: RequestFraming, limit: Int, routingCost: Int64) {
+    init(head: ByteBuffer, headLimits: HeadLimits, framing: RequestFraming, maxPayloadBytes: Int, routingCost: Int64) {
         self.head = head
         self.headLimits = headLimits
-        self.limit = limit
+        self.maxPayloadBytes = maxPayloadBytes
         self.routingCost = routingCost
         self.reader = BodyReader(framing)
     }
@@ -61,10 +61,11 @@ struct RoutingBodyInspector {
         self.scannedBytes += before - rest.readableBytes
         switch result {
         case .failed: return .failed
-        case .complete: return payload.readableBytes > self.limit ? .tooLong : .complete
+        case .complete: return payload.readableBytes > self.maxPayloadBytes ? .tooLong : .complete
         case .needsMore:
-            let isOnWireTooLong = self.scannedBytes + rest.readableBytes > 2 * self.limit + Self.framingAllowance
-            return payload.readableBytes > self.limit || isOnWireTooLong ? .tooLong : .needsMore
+            let isOnWireTooLong =
+                self.scannedBytes + rest.readableBytes > 2 * self.maxPayloadBytes + Self.framingAllowance
+            return payload.readableBytes > self.maxPayloadBytes || isOnWireTooLong ? .tooLong : .needsMore
         }
     }
 }

@@ -27,7 +27,7 @@ class SuspendedRequest: @unchecked Sendable {
         self.head.withUnsafeReadableBytes { raw in
             // Parsing cannot fail: the head was already parsed with the same limits.
             _ = self.exchange.parser.parseRequest(raw, limits: self.headLimits)
-            return body(self.exchange.view(raw))
+            return body(self.exchange.requestView(raw))
         }
     }
 
@@ -39,11 +39,11 @@ class SuspendedRequest: @unchecked Sendable {
         exchange.extras?.suspension = nil
         exchange.worker.bufferedBytes -= self.bufferedBytes
         // Reset the worker's shared matching budget, which other requests have used in the meantime.
-        exchange.worker.scanBudget.reset()
+        exchange.worker.matchBudget.reset()
         let destination = self.withView { decide(exchange, $0.bytes) }
         exchange.start(destination, now: now)
         // Forwards what has arrived of the body meanwhile.
-        if connection.exchange === exchange, exchange.machine.request == .receivingBody {
+        if connection.exchange === exchange, exchange.stateMachine.request == .receivingBody {
             connection.processStalledInput()
         }
     }

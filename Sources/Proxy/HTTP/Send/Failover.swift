@@ -43,13 +43,15 @@ enum Failover {
         now: UInt64
     ) -> Step {
         guard let pool = exchange.pool else { return .wait }
-        if exchange.machine.isTunnel { return .finish(Tunnel.backendClosed(of: exchange, error: error)) }
-        if exchange.machine.response == .receivingBody {
+        if exchange.stateMachine.isTunnel { return .finish(Tunnel.backendClosed(of: exchange, error: error)) }
+        if exchange.stateMachine.response == .receivingBody {
             return self.closedDuringResponse(exchange, upstream, error: error)
         }
         if Tunnel.isHTTP1Fallback(exchange, pool: pool) { return .fail(.notImplemented) }
         if exchange.hasPartialResponse {
-            if Hedge.fallBack(exchange, after: .connection(.responseIncomplete), now: now) { return .wait }
+            if Hedge.fallBackToEarlierAttempt(exchange, after: .connection(.responseIncomplete), now: now) {
+                return .wait
+            }
             return self.backendFailed(exchange, .responseIncomplete)
         }
         if let failure = error as? HTTP2BackendError {
@@ -71,9 +73,9 @@ enum Failover {
         -> Step
     {
         // Unwritten request bytes mean that the backend did not close cleanly.
-        let isBroken = error != nil || (exchange.machine.request == .receivingBody && !upstream.isWritable)
+        let isBroken = error != nil || (exchange.stateMachine.request == .receivingBody && !upstream.isWritable)
         let isWhole = exchange.responseBody.isComplete || (exchange.responseBody.endsByClosing && !isBroken)
-        if isWhole, let compressed = exchange.extras?.compressed {
+        if isWhole, let compressed = exchange.extras?.compressedBody {
             compressed.backendEnded()
             return .wait
         }
@@ -98,23 +100,25 @@ enum Failover {
         now: UInt64
     ) -> Step {
         let fault = failure.reason.isBackendFailure ? BackendFailure(failure) : nil
-        let isStale = exchange.machine.isStale(failure)
-        if Hedge.fallBack(exchange, after: fault, mayRetrySameBackend: isStale, now: now) { return .wait }
-        let action = exchange.machine.attemptFailed(
+        let isStale = exchange.stateMachine.isStale(failure)
+        if Hedge.fallBackToEarlierAttempt(exchange, after: fault, mayRetrySameBackend: isStale, now: now) {
+            return .wait
+        }
+        let action = exchange.stateMachine.attemptFailed(
             failure,
-            hasRetryBudget: RetryHandler.acquire(for: exchange, pool: pool, now: now)
+            hasRetryBudget: RetryHandler.acquireRetryPermit(for: exchange, pool: pool, now: now)
         )
         guard let failed = exchange.backend else { return .wait }
         exchange.endAttempt()
         pool.recoveryQueue?.isReachable = false
         // While the request waits for a backend to recover, repeated connect errors are not new failures.
-        let isKnown = exchange.extras?.recoveryWait != nil && exchange.machine.mayAwaitBackend
+        let isKnown = exchange.extras?.recoveryWait != nil && exchange.stateMachine.mayAwaitRecovery
         if action != .retryOnNewConnection, !isKnown, let fault {
             pool.recordFailure(fault, backend: failed, of: exchange.requestFingerprint)
         }
         switch action {
         case .retryOnNewConnection: exchange.needsNewConnection = true
-        case .retryOnOtherBackend: exchange.tried.insert(failed)
+        case .retryOnOtherBackend: exchange.triedBackends.insert(failed)
         case .respond(let failed): return .noBackend(pool, reason ?? failed)
         }
         if !isKnown { self.recordRetry(of: exchange, after: .connection(reason ?? failure.reason), backend: failed) }
@@ -126,7 +130,7 @@ enum Failover {
         guard let failed = exchange.backend else { return }
         exchange.endAttempt()
         pool.recordFailure(failure, backend: failed, of: exchange.requestFingerprint)
-        exchange.tried.insert(failed)
+        exchange.triedBackends.insert(failed)
         self.recordRetry(of: exchange, after: failure, backend: failed)
     }
 
@@ -156,15 +160,16 @@ enum Failover {
         of pool: LoopPool,
         now: UInt64
     ) -> Step {
-        if exchange.machine.isTunnel { return .finish(.backendDown) }
+        if exchange.stateMachine.isTunnel { return .finish(.backendDown) }
         guard let exchangePool = exchange.pool, exchange.attempt != nil, !exchange.hasPartialResponse,
-            !Hedge.fallBack(exchange, after: .connection(.backendDown), now: now), exchange.machine.backendWentDown()
+            !Hedge.fallBackToEarlierAttempt(exchange, after: .connection(.backendDown), now: now),
+            exchange.stateMachine.backendWentDown()
         else { return .wait }
         self.abandonBackend(exchange, exchangePool, after: .connection(.backendDown))
         if exchangePool !== pool {
             // The exchange began before a reload, in the former pool.
             exchange.changePool(to: pool)
-            exchange.tried.insert(failed)
+            exchange.triedBackends.insert(failed)
         }
         return .pick(pool, orFailWith: .connectionTerminated)
     }
@@ -195,12 +200,12 @@ enum Failover {
         switch failure {
         case .refused: return self.attemptFailed(exchange, .refused, pool: pool, now: now)
         case .reset: return self.attemptFailed(exchange, .reset, pool: pool, now: now)
-        case .malformed where Hedge.fallBack(exchange, after: .invalid, now: now): return .wait
-        case .noTunnels where Hedge.fallBack(exchange, now: now): return .wait
+        case .malformed where Hedge.fallBackToEarlierAttempt(exchange, after: .invalid, now: now): return .wait
+        case .tunnelingUnsupported where Hedge.fallBackToEarlierAttempt(exchange, now: now): return .wait
         case .malformed(let fault): return self.rejectResponse(exchange, fault)
-        case .otherProtocol:
+        case .notNegotiated:
             return self.rejectResponse(exchange, InvalidResponseError("backend did not negotiate HTTP/2"))
-        case .noTunnels:
+        case .tunnelingUnsupported:
             // The backend does not support extended CONNECT, so retry on a new HTTP/1.1 connection.
             guard let backend = exchange.backend else { return .wait }
             backend.lacksExtendedConnect = true
@@ -236,7 +241,7 @@ extension Exchange {
         case .wait: break
         case .send(let lease, let pool): self.send(lease, of: pool, now: now)
         case .reconnect(let backend, let pool): self.connect(to: backend, of: pool, now: now)
-        case .pick(let pool, let reason): self.pick(from: pool, orFailWith: reason, now: now)
+        case .pick(let pool, let reason): self.pickBackend(from: pool, orFailWith: reason, now: now)
         case .noBackend(let pool, let reason): self.handleNoBackend(in: pool, because: reason, now: now)
         case .finish(let reason): self.finish(reason, now: now)
         case .fail(let reason): self.fail(reason, now: now)

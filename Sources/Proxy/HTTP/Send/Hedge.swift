@@ -14,7 +14,7 @@ enum Hedge {
         case wins
         /// The status is retriable, so the other attempt takes over.
         case retriable(length: Int)
-        case broken
+        case malformed
     }
 
     /// Keeps the current attempt running alongside the next one.
@@ -30,7 +30,8 @@ enum Hedge {
     /// Handles response bytes from either attempt, and returns whether that attempt wins.
     ///
     /// If it wins, the other attempt is canceled and `arrived` holds all bytes received from the winner.
-    static func decide(_ exchange: Exchange, by arrived: inout ByteBuffer, from upstream: UpstreamHandler) -> Bool {
+    static func resolveRace(_ exchange: Exchange, by arrived: inout ByteBuffer, from upstream: UpstreamHandler) -> Bool
+    {
         guard let extras = exchange.extras, extras.earlierAttempt != nil, let pool = exchange.pool else { return true }
         let now = exchange.worker.now
         let isEarlier = extras.earlierAttempt?.connection === upstream
@@ -52,11 +53,15 @@ enum Hedge {
             let head = exchange.parser.response
             pool.recordOutcome(status: head.status, backend: upstream.backend, of: exchange)
             let attempt = isEarlier ? extras.earlierAttempt.take() : exchange.attempt.take()
-            if isEarlier { self.resetDeadline(exchange, pool, now: now) } else { _ = self.fallBack(exchange, now: now) }
+            if isEarlier {
+                self.resetDeadline(exchange, pool, now: now)
+            } else {
+                _ = self.fallBackToEarlierAttempt(exchange, now: now)
+            }
             if let attempt { attempt.discardResponse(head, rest: arrived, now: now) }
-        case .broken:
+        case .malformed:
             if !self.earlierAttemptFailed(upstream, of: exchange, after: .invalid, now: now) {
-                _ = self.fallBack(exchange, after: .invalid, now: now)
+                _ = self.fallBackToEarlierAttempt(exchange, after: .invalid, now: now)
             }
         }
         return false
@@ -69,26 +74,28 @@ enum Hedge {
         _ exchange: Exchange,
         _ pool: LoopPool
     ) -> Verdict {
-        if var bytes = attempt?.tail.take() {
+        if var bytes = attempt?.unparsedBytes.take() {
             bytes.writeBuffer(&arrived)
             arrived = bytes
         }
-        var progress = attempt?.progress ?? HeadScanProgress()
+        var progress = attempt?.headScanProgress ?? HeadScanProgress()
         let limits = ResponseReader.limits
         let verdict = arrived.withUnsafeReadableBytes { raw -> Verdict in
             guard progress.mayBeComplete(raw, limits: limits) else { return .undecided }
             switch exchange.parser.parseResponseWithFallback(raw, limits: limits, requestMethod: exchange.method) {
             case .incomplete: return .undecided
             // A head that is too large for the client's HTTP/2 stream is not a backend failure.
-            case .failed(let error): return exchange.connection.stream != nil && error.status == 431 ? .wins : .broken
+            case .failed(let error):
+                return exchange.connection.stream != nil && error.status == 431 ? .wins : .malformed
             case .complete(let length):
                 let isRetriable =
-                    RetryHandler.plan(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true
+                    RetryHandler.policy(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status)
+                    == true
                 return isRetriable ? .retriable(length: length) : .wins
             }
         }
-        if case .undecided = verdict { attempt?.tail = arrived } else { progress.reset() }
-        attempt?.progress = progress
+        if case .undecided = verdict { attempt?.unparsedBytes = arrived } else { progress.reset() }
+        attempt?.headScanProgress = progress
         return verdict
     }
 
@@ -99,7 +106,7 @@ enum Hedge {
     /// Returns false if there is none.
     ///
     /// `failure` is recorded against the current backend unless it is nil.
-    static func fallBack(
+    static func fallBackToEarlierAttempt(
         _ exchange: Exchange,
         after failure: BackendFailure? = nil,
         mayRetrySameBackend: Bool = false,
@@ -110,7 +117,7 @@ enum Hedge {
         else { return false }
         if let backend = exchange.backend {
             if let failure { pool.recordFailure(failure, backend: backend, of: exchange.requestFingerprint) }
-            if !mayRetrySameBackend { exchange.tried.insert(backend) }
+            if !mayRetrySameBackend { exchange.triedBackends.insert(backend) }
         }
         self.restoreEarlierAttempt(exchange)
         self.resetDeadline(exchange, pool, now: now)
@@ -159,18 +166,18 @@ enum Hedge {
         guard let extras = exchange.extras, let earlier = extras.earlierAttempt.take() else { return }
         exchange.releaseBackends()
         exchange.backend = earlier.backend
-        exchange.record.sent = earlier.sentAt
+        exchange.record.sentAt = earlier.sentAt
         exchange.attempt = consume earlier
-        exchange.machine.reattached()
+        exchange.stateMachine.reattached()
     }
 
     /// Sets the deadline of the remaining attempt, which gets no more time than without hedging.
     private static func resetDeadline(_ exchange: Exchange, _ pool: LoopPool, now: UInt64) {
         // An attempt that is still connecting has its own deadline.
-        guard case .attached = exchange.machine.upstream else { return }
+        guard case .attached = exchange.stateMachine.upstream else { return }
         let whole = RetryHandler.responseTimeout(for: exchange, pool)
         let limit = RetryHandler.attemptTimeout(for: exchange, pool)
-        let waited = min(now &- exchange.record.sent, whole)
+        let waited = min(now &- exchange.record.sentAt, whole)
         let time = waited < limit ? limit - waited : min(limit, whole - waited)
         exchange.connection.setDeadline(.exchange, now: now, after: time)
     }

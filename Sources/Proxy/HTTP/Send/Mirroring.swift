@@ -10,7 +10,7 @@ import Routing
 /// Request mirroring: copies requests to another pool without delaying or changing the originals.
 enum Mirroring {
     /// Starts a copy of the rewritten request, or returns nil if it is not sampled or must be dropped.
-    static func copy(
+    static func makeCopy(
         of exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         for mirror: MirrorTarget
@@ -18,8 +18,8 @@ enum Mirroring {
         let worker = exchange.worker
         guard let head = exchange.requestHead, mirror.percent >= 100 || worker.random.below(100) < mirror.percent
         else { return nil }
-        let pool = mirror.pool.latest
-        if let length = exchange.requestBody.announcedLength, length > UInt64(mirror.bodySize) {
+        let pool = mirror.pool.latestVersion
+        if let length = exchange.requestBody.announcedLength, length > UInt64(mirror.maxBodySize) {
             pool.metrics.mirrorsDropped &+= 1
             return nil
         }
@@ -28,8 +28,8 @@ enum Mirroring {
             method: exchange.method,
             // Copy the bytes, because the request's buffer is recycled when the response starts.
             head: ByteBuffer(bytes: head.readableBytesView),
-            limit: mirror.bodySize,
-            key: pool.settings.hashKey.key(exchange.view(raw)),
+            maxBodySize: mirror.maxBodySize,
+            hashKey: pool.settings.hashKey.key(exchange.requestView(raw)),
             client: exchange.connection.client.address
         )
         if let version = pool.settings.sendProxy {
@@ -50,10 +50,10 @@ enum Mirroring {
 
     /// Appends a body chunk to the copy, and drops the copy if it grows too large.
     static func append(_ chunk: ByteBuffer, to extras: ExchangeExtras, of worker: Worker) {
-        guard var copy = extras.mirror.take() else { return }
+        guard var copy = extras.mirrorCopy.take() else { return }
         let before = copy.bufferedBytes
         if worker.canBuffer, copy.append(chunk) {
-            extras.mirror = copy
+            extras.mirrorCopy = copy
             worker.bufferedBytes += copy.bufferedBytes - before
         } else {
             worker.bufferedBytes -= before
@@ -63,7 +63,7 @@ enum Mirroring {
 
     /// Sends the copy once the request is complete.
     static func send(_ exchange: Exchange, now: UInt64) {
-        guard exchange.machine.request == .complete, let copy = exchange.extras?.mirror.take() else { return }
+        guard exchange.stateMachine.request == .complete, let copy = exchange.extras?.mirrorCopy.take() else { return }
         copy.pool.ensureMirrorSender().send(copy, now: now)
     }
 }
@@ -75,12 +75,12 @@ struct MirrorTarget {
     /// The percentage of requests to mirror, 1 to 100.
     let percent: Int
     /// The maximum body size in bytes.
-    let bodySize: Int
+    let maxBodySize: Int
 
     /// Resolves the mirror's pool index in `pools`.
     init(_ mirror: Route.Mirror, among pools: [LoopPool]) {
         self.pool = pools[mirror.pool]
         self.percent = mirror.percent
-        self.bodySize = mirror.bodySize
+        self.maxBodySize = mirror.bodySize
     }
 }

@@ -16,12 +16,12 @@ enum RequestSender {
     /// Forwards the body bytes received so far.
     static func forwardBody(of exchange: Exchange, now: UInt64) -> Progress {
         let connection = exchange.connection
-        guard let upstream = exchange.upstream, case .attached = exchange.machine.upstream else {
+        guard let upstream = exchange.upstream, case .attached = exchange.stateMachine.upstream else {
             connection.input.isStalled = true
             return .awaitingBackend
         }
         guard var bytes = connection.input.bytes.take() else { return .awaitingBackend }
-        let hopNames = exchange.extras?.requestHopNames ?? HeaderNameSet()
+        let hopNames = exchange.extras?.droppedRequestTrailers ?? HeaderNameSet()
         let result = exchange.requestBody.read(&bytes, as: .asReceived, hopNames: hopNames) { chunk in
             self.bufferForReplay(chunk, of: exchange)
             if let extras = exchange.extras { Mirroring.append(chunk, to: extras, of: exchange.worker) }
@@ -46,13 +46,13 @@ enum RequestSender {
     ///
     /// A second chunk makes the request non-replayable.
     private static func bufferForReplay(_ chunk: ByteBuffer, of exchange: Exchange) {
-        guard exchange.machine.isReplayable else { return }
+        guard exchange.stateMachine.isReplayable else { return }
         // An HTTP/2 backend may refuse a stream unprocessed, which makes any request safe to retry.
-        if exchange.replayBody == nil, exchange.machine.isRepeatable || exchange.pool?.http2 != nil {
+        if exchange.replayBody == nil, exchange.stateMachine.isTreatedAsIdempotent || exchange.pool?.http2Pool != nil {
             exchange.replayBody = chunk
         } else {
             exchange.replayBody = nil
-            exchange.machine.bodySentWithoutCopy()
+            exchange.stateMachine.bodySentWithoutCopy()
         }
     }
 }
@@ -62,12 +62,12 @@ extension Exchange {
     func attach(_ upstream: UpstreamHandler, pool: LoopPool, now: UInt64) {
         self.upstream = upstream
         upstream.exchange = self
-        self.machine.attached(reused: upstream.isReused)
+        self.stateMachine.attached(reused: upstream.isReused)
         upstream.backend.counts.requests &+= 1
-        self.noteSent(now: now)
+        self.recordRequestSent(now: now)
         if upstream.proxyHeader != nil { UpstreamProxyProtocol.send(upstream) }
         if self.extras?.usesConnectionAuth == true { self.connection.pin(upstream) }
-        if let head = self.requestHead, self.machine.request == .complete, self.replayBody == nil {
+        if let head = self.requestHead, self.stateMachine.request == .complete, self.replayBody == nil {
             upstream.send(head)
         } else {
             // A head with a body is sent together with what has arrived of the body.

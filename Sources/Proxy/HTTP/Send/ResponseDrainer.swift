@@ -15,7 +15,7 @@ final class ResponseDrainer {
 
     private var body: BodyReader
     /// An incomplete line between two chunks.
-    private var tail = ByteBuffer()
+    private var partialLine = ByteBuffer()
 
     /// Returns nil if the connection is not keep-alive or the body is too large.
     init?(_ head: ResponseHead) {
@@ -31,10 +31,10 @@ final class ResponseDrainer {
     /// Returns false if it is too large, malformed or followed by extra bytes.
     func read(_ bytes: ByteBuffer) -> Bool {
         var bytes = bytes
-        self.tail.writeBuffer(&bytes)
-        let result = self.body.read(&self.tail, as: .plain) { _ in }
-        self.tail.discardReadBytes()
+        self.partialLine.writeBuffer(&bytes)
+        let result = self.body.read(&self.partialLine, as: .plain) { _ in }
+        self.partialLine.discardReadBytes()
         guard result != .failed, self.body.payloadBytes <= Self.maxSize else { return false }
-        return !self.isComplete || (self.tail.readableBytes == 0 && !self.body.isAmbiguous)
+        return !self.isComplete || (self.partialLine.readableBytes == 0 && !self.body.isAmbiguous)
     }
 }

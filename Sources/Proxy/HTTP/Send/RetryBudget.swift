@@ -4,17 +4,17 @@
 /// the same rule.
 struct RetryBudget {
     /// The window length in seconds, including the current second.
-    static let window = 10
+    static let windowSeconds = 10
     /// Storage shared by all budgets until their first write.
-    private static let emptyWindow = [UInt64](repeating: 0, count: Self.window)
+    private static let emptyWindow = [UInt64](repeating: 0, count: Self.windowSeconds)
 
     private let percent: UInt64?
     private let minimum: UInt64
     /// Requests by second, modulo the window.
-    private var requests = Self.emptyWindow
-    private var retries = Self.emptyWindow
+    private var requestsBySecond = Self.emptyWindow
+    private var retriesBySecond = Self.emptyWindow
     /// The last second that was seen.
-    private var second: UInt64 = 0
+    private var latestSecond: UInt64 = 0
 
     /// Creates a budget.
     ///
@@ -31,17 +31,17 @@ struct RetryBudget {
     /// `now` is monotonic time in nanoseconds.
     mutating func requestBegan(now: UInt64) {
         self.advance(to: now)
-        self.requests[Int(self.second % UInt64(Self.window))] += 1
+        self.requestsBySecond[Int(self.latestSecond % UInt64(Self.windowSeconds))] += 1
     }
 
     /// Takes one retry out of the budget; false when it is used up.
-    mutating func take(now: UInt64) -> Bool {
+    mutating func tryWithdraw(now: UInt64) -> Bool {
         self.advance(to: now)
         if let percent = self.percent {
-            let allowed = self.minimum + self.requests.reduce(0, +) * percent / 100
-            guard self.retries.reduce(0, +) < allowed else { return false }
+            let allowed = self.minimum + self.requestsBySecond.reduce(0, +) * percent / 100
+            guard self.retriesBySecond.reduce(0, +) < allowed else { return false }
         }
-        self.retries[Int(self.second % UInt64(Self.window))] += 1
+        self.retriesBySecond[Int(self.latestSecond % UInt64(Self.windowSeconds))] += 1
         return true
     }
 
@@ -50,13 +50,13 @@ struct RetryBudget {
     /// An earlier time counts as the latest second.
     private mutating func advance(to now: UInt64) {
         let second = now / 1_000_000_000
-        guard second > self.second else { return }
-        for step in 1...min(second - self.second, UInt64(Self.window)) {
-            let index = Int((self.second + step) % UInt64(Self.window))
-            self.requests[index] = 0
-            self.retries[index] = 0
+        guard second > self.latestSecond else { return }
+        for step in 1...min(second - self.latestSecond, UInt64(Self.windowSeconds)) {
+            let index = Int((self.latestSecond + step) % UInt64(Self.windowSeconds))
+            self.requestsBySecond[index] = 0
+            self.retriesBySecond[index] = 0
         }
-        self.second = second
+        self.latestSecond = second
     }
 }
 
@@ -66,6 +66,6 @@ extension RetryBudget {
 
     /// One event loop's part of a pool's budget.
     init(percent: Int?, loops: Int) {
-        self.init(percent: percent, minimum: max(1, Self.minRetriesPerSecond * Self.window / loops))
+        self.init(percent: percent, minimum: max(1, Self.minRetriesPerSecond * Self.windowSeconds / loops))
     }
 }

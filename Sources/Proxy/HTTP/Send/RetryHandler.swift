@@ -7,8 +7,8 @@ import Routing
 /// Retries triggered by a response status or a per-try timeout, as configured on the pool or route.
 enum RetryHandler {
     /// Returns the route's retry settings, or else the pool's.
-    static func plan(for exchange: Exchange, _ pool: LoopPool) -> RetryPolicy? {
-        exchange.route?.retries ?? pool.settings.retries
+    static func policy(for exchange: Exchange, _ pool: LoopPool) -> RetryPolicy? {
+        exchange.route?.retries ?? pool.settings.retryPolicy
     }
 
     /// Returns the total timeout for the response head, in nanoseconds.
@@ -19,20 +19,23 @@ enum RetryHandler {
     /// How long a backend has before the request is retried or fails, in nanoseconds.
     static func attemptTimeout(for exchange: Exchange, _ pool: LoopPool) -> UInt64 {
         let whole = self.responseTimeout(for: exchange, pool)
-        guard exchange.machine.rules.retriesOnStatusOrTimeout, exchange.machine.canFailOver else { return whole }
-        return min(whole, self.plan(for: exchange, pool)?.perTryTimeout ?? whole)
+        guard exchange.stateMachine.retryRules.retriesOnStatusOrTimeout, exchange.stateMachine.canFailOver else {
+            return whole
+        }
+        return min(whole, self.policy(for: exchange, pool)?.perTryTimeout ?? whole)
     }
 
     /// Takes a retry from the pool's budget and concurrency limit, or returns false if either is exhausted.
     ///
     /// This applies to requests that a backend may already have processed.
-    static func acquire(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
-        guard self.plan(for: exchange, pool) != nil else { return true }
+    static func acquireRetryPermit(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
+        guard self.policy(for: exchange, pool) != nil else { return true }
         let extras = exchange.ensureExtras()
-        let slots = pool.shared.retries
+        let slots = pool.shared.retrySlots
         // One slot in the limit lasts for all retries of a request.
-        let isHeld = extras.slots.contains(slots)
-        guard isHeld || slots.hasFreeSlot, pool.retryBudget.take(now: now), isHeld || extras.slots.acquire(from: slots)
+        let isHeld = extras.concurrencySlots.contains(slots)
+        guard isHeld || slots.hasFreeSlot, pool.retryBudget.tryWithdraw(now: now),
+            isHeld || extras.concurrencySlots.acquire(from: slots)
         else {
             pool.metrics.retriesRefused &+= 1
             return false
@@ -41,8 +44,8 @@ enum RetryHandler {
     }
 
     /// Releases the retry slot once the response starts, since the limit does not cover the body.
-    static func release(_ extras: ExchangeExtras, pool: LoopPool) {
-        extras.slots.release(pool.shared.retries)
+    static func releaseRetryPermit(_ extras: ExchangeExtras, pool: LoopPool) {
+        extras.concurrencySlots.release(pool.shared.retrySlots)
     }
 
     // MARK: Response status
@@ -50,11 +53,11 @@ enum RetryHandler {
     /// Leases another backend if the just-parsed status is retriable.
     ///
     /// Returns nil if the response is to be forwarded.
-    static func backend(forStatusRetryOf exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
-        guard self.plan(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true else {
+    static func leaseBackend(forStatusRetryOf exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
+        guard self.policy(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true else {
             return nil
         }
-        return self.otherBackend(for: exchange, pool: pool, now: now)
+        return self.leaseUntriedBackend(for: exchange, pool: pool, now: now)
     }
 
     /// Discards the just-parsed response before a retry.
@@ -67,7 +70,7 @@ enum RetryHandler {
             Failover.recordRetry(of: exchange, after: .status(head.status), backend: backend)
         }
         if let attempt = exchange.attempt.take() { attempt.discardResponse(head, rest: rest, now: now) }
-        exchange.machine.detached()
+        exchange.stateMachine.detached()
     }
 
     // MARK: Time
@@ -76,23 +79,24 @@ enum RetryHandler {
     ///
     /// Returns nil if the response timeout has also expired.
     static func attemptTimedOut(_ exchange: Exchange, now: UInt64) -> Failover.Step? {
-        guard exchange.machine.rules.retriesOnStatusOrTimeout, exchange.machine.canFailOver, let pool = exchange.pool
+        guard exchange.stateMachine.retryRules.retriesOnStatusOrTimeout, exchange.stateMachine.canFailOver,
+            let pool = exchange.pool
         else {
             return nil
         }
         let whole = self.responseTimeout(for: exchange, pool)
-        let waited = now &- exchange.record.sent
+        let waited = now &- exchange.record.sentAt
         guard waited < whole else { return nil }
-        let hedges = self.plan(for: exchange, pool)?.hedges == true
+        let hedges = self.policy(for: exchange, pool)?.isHedgingEnabled == true
         // Another backend would lack the session or connection authentication, and might respond first.
         let hasSession =
-            exchange.session.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend } ?? false
+            exchange.stickySession.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend } ?? false
         let isPinned = hedges && (hasSession || exchange.upstream?.pinnedTo != nil)
         if !exchange.hasPartialResponse, exchange.extras?.isHedged != true, !isPinned,
-            let other = self.otherBackend(for: exchange, pool: pool, now: now)
+            let other = self.leaseUntriedBackend(for: exchange, pool: pool, now: now)
         {
             if hedges { Hedge.begin(exchange) } else { Failover.abandonBackend(exchange, pool, after: .timeout) }
-            exchange.machine.detached()
+            exchange.stateMachine.detached()
             return .send(other, pool)
         }
         exchange.connection.setDeadline(.exchange, now: now, after: whole - waited)
@@ -100,18 +104,19 @@ enum RetryHandler {
     }
 
     /// Leases an untried backend if the request is retriable and the budget allows it.
-    private static func otherBackend(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
-        let before = exchange.tried
-        guard exchange.machine.canFailOver, let backend = exchange.backend, exchange.tried.insert(backend) else {
+    private static func leaseUntriedBackend(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
+        let before = exchange.triedBackends
+        guard exchange.stateMachine.canFailOver, let backend = exchange.backend, exchange.triedBackends.insert(backend)
+        else {
             return nil
         }
-        if pool.currentSnapshot.table.hasUntried(than: exchange.tried.indices),
-            self.acquire(for: exchange, pool: pool, now: now),
+        if pool.currentSnapshot.table.hasUntried(than: exchange.triedBackends.indices),
+            self.acquireRetryPermit(for: exchange, pool: pool, now: now),
             case .backend(let other) = exchange.acquire(from: pool, now: now)
         {
             return other
         }
-        exchange.tried = before
+        exchange.triedBackends = before
         return nil
     }
 }

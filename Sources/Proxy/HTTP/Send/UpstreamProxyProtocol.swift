@@ -7,7 +7,7 @@ enum UpstreamProxyProtocol {
     /// Sets the PROXY header of a connection that is opened for an exchange.
     static func prepare(_ upstream: UpstreamHandler, _ version: ProxyProtocolHeader.Version, for exchange: Exchange) {
         let route = self.addresses(of: exchange, at: upstream.pool)
-        upstream.proxyHeader = OutboundProxyHeader(route: route, version: version)
+        upstream.proxyHeader = OutboundProxyHeader(addressPair: route, version: version)
     }
 
     /// Sends the PROXY header first, if it was not sent yet.
@@ -18,20 +18,20 @@ enum UpstreamProxyProtocol {
     /// Returns the PROXY header addresses for an exchange, and registers the pool with the client's connection.
     static func addresses(of exchange: Exchange, at pool: LoopPool) -> ProxyProtocolHeader.AddressPair? {
         let route = self.addresses(of: exchange.connection)
-        if let route { self.remember(route, of: exchange.connection, at: pool) }
+        if let route { self.register(route, of: exchange.connection, at: pool) }
         return route
     }
 
     /// Notes that a pool may keep connections for a client, as long as the client's own connection lasts.
-    private static func remember(
+    private static func register(
         _ route: ProxyProtocolHeader.AddressPair,
         of client: ClientConnection,
         at pool: LoopPool
     ) {
         if let peer = client.stream?.peer {
-            peer.perClientUpstreams.remember(route, at: pool)
+            peer.perClientUpstreams.register(route, at: pool)
         } else {
-            client.perClientUpstreams.remember(route, at: pool)
+            client.perClientUpstreams.register(route, at: pool)
         }
     }
 

@@ -17,22 +17,22 @@ final class PacketSender: SocketSource {
         let path: DatagramPath
         let ecn: UInt8
         /// Bytes of each packet; the last one may be shorter.
-        let size: Int
+        let segmentSize: Int
         var bytes = 0
 
         func hasRoom(for count: Int) -> Bool {
-            count <= self.size && self.bytes.isMultiple(of: self.size)
+            count <= self.segmentSize && self.bytes.isMultiple(of: self.segmentSize)
                 && self.bytes + count <= PacketSender.gsoLimit.bytes
-                && self.bytes / self.size < PacketSender.gsoLimit.packets
+                && self.bytes / self.segmentSize < PacketSender.gsoLimit.packets
         }
     }
 
     /// Scratch space for the next packet.
-    let buffer = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 16)
+    let buffer = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.maxSize, alignment: 16)
     /// Separate from the receive batch, whose slots are in use while replies are written.
     private let batch = DatagramBatch()
     private unowned(unsafe) let loop: SocketLoop
-    private var run: GSOBatch?
+    private var gsoBatch: GSOBatch?
 
     init(on loop: SocketLoop) { self.loop = loop }
 
@@ -40,38 +40,41 @@ final class PacketSender: SocketSource {
 
     /// Queues the packet in ``buffer`` with the given ECN bits.
     func send(_ count: Int, to path: DatagramPath, ecn: UInt8, by replySocket: DatagramReplySocket) {
-        if self.run == nil { self.loop.retainForIteration(self) }
-        var run: GSOBatch
-        if let open = self.run, open.socket == replySocket.socket, open.path == path, open.ecn == ecn,
+        if self.gsoBatch == nil { self.loop.retainForIteration(self) }
+        var gsoBatch: GSOBatch
+        if let open = self.gsoBatch, open.socket == replySocket.socket, open.path == path, open.ecn == ecn,
             open.hasRoom(for: count)
         {
-            run = open
+            gsoBatch = open
         } else {
-            self.endRun()
-            let (slot, memory) = self.batch.freeSlot(for: replySocket)
-            run = GSOBatch(
+            self.finishGSOBatch()
+            let (slot, memory) = self.batch.nextFreeSlot(for: replySocket)
+            gsoBatch = GSOBatch(
                 slot: slot,
                 memory: memory,
                 socket: replySocket.socket,
                 path: path,
                 ecn: ecn,
-                size: count
+                segmentSize: count
             )
         }
-        (run.memory + run.bytes).copyMemory(from: self.buffer, byteCount: count)
-        run.bytes += count
-        self.run = run
+        (gsoBatch.memory + gsoBatch.bytes).copyMemory(from: self.buffer, byteCount: count)
+        gsoBatch.bytes += count
+        self.gsoBatch = gsoBatch
     }
 
-    private func endRun() {
-        guard let run = self.run.take() else { return }
-        let packets = ReceivedDatagrams(bytes: run.bytes, segmentSize: run.bytes > run.size ? run.size : 0)
-        self.batch.enqueueResponse(run.slot, packets, to: run.path, ecn: run.ecn)
+    private func finishGSOBatch() {
+        guard let gsoBatch = self.gsoBatch.take() else { return }
+        let packets = ReceivedDatagrams(
+            byteCount: gsoBatch.bytes,
+            segmentSize: gsoBatch.bytes > gsoBatch.segmentSize ? gsoBatch.segmentSize : 0
+        )
+        self.batch.enqueueResponse(gsoBatch.slot, packets, to: gsoBatch.path, ecn: gsoBatch.ecn)
     }
 
     /// Sends all that is queued.
     override func iterationEnded() {
-        self.endRun()
+        self.finishGSOBatch()
         self.batch.flush()
     }
 }

@@ -19,24 +19,24 @@ final class QUICAcceptor: @unchecked Sendable {
     private let sockets: QUICSockets
     private let endpoints: [QUICEndpoint]
     private let dispatcher: ConnectionDispatcher
-    private let accepting: SharedAcceptState
+    private let acceptState: SharedAcceptState
     private let logger: Logger
     /// The listener's handshakes on this loop when the port was opened.
-    private var handshakesBefore: UInt64 = 0
-    private var warnings: Set<String> = []
+    private var initialHandshakeCount: UInt64 = 0
+    private var loggedWarnings: Set<String> = []
     private var isClosed = false
 
     private init(
         _ sockets: QUICSockets,
         endpoints: [QUICEndpoint],
         dispatcher: ConnectionDispatcher,
-        accepting: SharedAcceptState,
+        acceptState: SharedAcceptState,
         logger: Logger
     ) {
         self.sockets = sockets
         self.endpoints = endpoints
         self.dispatcher = dispatcher
-        self.accepting = accepting
+        self.acceptState = acceptState
         self.logger = logger
     }
 
@@ -49,19 +49,19 @@ final class QUICAcceptor: @unchecked Sendable {
         _ sockets: QUICSockets,
         dispatchers: [ConnectionDispatcher],
         shared: QUICSharedState,
-        accepting: SharedAcceptState,
+        acceptState: SharedAcceptState,
         logger: Logger
     ) async -> QUICAcceptor {
         for socket in sockets.descriptors { DatagramSocket.prepareForQUIC(socket, at: sockets.address) }
-        let endpoints = zip(sockets.claim(dispatchers.count), dispatchers).map { slot, dispatcher in
-            QUICEndpoint(sockets, slot: slot, dispatcher: dispatcher, shared: shared)
+        let endpoints = zip(sockets.claimSlots(dispatchers.count), dispatchers).map { slot, dispatcher in
+            QUICEndpoint(sockets, socketSlot: slot, dispatcher: dispatcher, sharedState: shared)
         }
         for endpoint in endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.begin() }.get() }
         let acceptor = QUICAcceptor(
             sockets,
             endpoints: endpoints,
             dispatcher: dispatchers[0],
-            accepting: accepting,
+            acceptState: acceptState,
             logger: logger
         )
         try? await acceptor.dispatcher.worker.eventLoop.submit { acceptor.begin() }.get()
@@ -69,7 +69,7 @@ final class QUICAcceptor: @unchecked Sendable {
     }
 
     private func begin() {
-        self.handshakesBefore = self.dispatcher.listener.metrics.handshakes
+        self.initialHandshakeCount = self.dispatcher.listener.metrics.completedHandshakes
         if self.endpoints.isEmpty {
             self.warnOnce(
                 "other instances own all HTTP/3 sockets; add ListenDatagram= lines to the socket unit"
@@ -81,29 +81,30 @@ final class QUICAcceptor: @unchecked Sendable {
     private func checkSlotsPeriodically() {
         let worker = self.dispatcher.worker
         guard !self.isClosed, !worker.isStopped, !self.endpoints.isEmpty else { return }
-        self.checkSlots(accepting: !self.sockets.isInherited || self.accepting.shouldAccept(at: worker.now))
+        self.checkSlots(acceptState: !self.sockets.isInherited || self.acceptState.shouldAccept(at: worker.now))
         let advertised =
-            (self.dispatcher.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
-        if advertised >= Self.noTrafficWarningThreshold, !self.sockets.hasPackets.load(ordering: .relaxed) {
+            (self.dispatcher.listener.metrics.completedHandshakes &- self.initialHandshakeCount)
+            &* UInt64(worker.loopCount)
+        if advertised >= Self.noTrafficWarningThreshold, !self.sockets.hasReceivedPackets.load(ordering: .relaxed) {
             self.warnOnce("HTTP/3 is advertised but no packets arrive; allow UDP in firewalls and load balancers")
         }
         let delay = self.sockets.isInherited ? Self.slotCheckInterval : .seconds(1)
         worker.eventLoop.scheduleTask(in: delay) { [weak self] in self?.checkSlotsPeriodically() }
     }
 
-    private func checkSlots(accepting: Bool) {
-        let review = self.sockets.updateSteering(self.endpoints.map(\.slot), accepting: accepting)
+    private func checkSlots(acceptState: Bool) {
+        let review = self.sockets.updateSteering(self.endpoints.map(\.socketSlot), accepting: acceptState)
         if review.attachFailed {
             self.warnOnce(
                 "the kernel cannot steer packets by connection ID; QUIC connection migration will fail"
             )
         }
         guard let first = self.endpoints.first else { return }
-        first.watchFreeSlots(for: review.firstAcceptingSlot == first.slot ? review.free : [])
+        first.watchFreeSlots(for: review.firstAcceptingSlot == first.socketSlot ? review.freeSlots : [])
     }
 
     private func warnOnce(_ text: String) {
-        guard self.warnings.insert(text).inserted else { return }
+        guard self.loggedWarnings.insert(text).inserted else { return }
         let address = Endpoint(self.sockets.address).text
         self.logger.warning(
             "\(text)",
@@ -117,7 +118,7 @@ final class QUICAcceptor: @unchecked Sendable {
     func close() async {
         try? await self.dispatcher.worker.eventLoop.submit {
             self.isClosed = true
-            self.checkSlots(accepting: false)
+            self.checkSlots(acceptState: false)
         }.get()
         for endpoint in self.endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.drain() }.get() }
     }

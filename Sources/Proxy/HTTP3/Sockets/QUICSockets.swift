@@ -33,7 +33,7 @@ final class QUICSockets: Sendable {
         /// The bytes that this process has locked, which the kernel does not report to it.
         var lockedBytes: Set<Int> = []
         /// The slots that this process last steered new connections to.
-        var steered: [Int]?
+        var steeredSlots: [Int]?
     }
 
     /// The sockets, indexed by slot.
@@ -41,7 +41,7 @@ final class QUICSockets: Sendable {
     let address: SocketAddress
     let isInherited: Bool
     /// Whether any datagram has come to this node's slots.
-    let hasPackets = Atomic(false)
+    let hasReceivedPackets = Atomic(false)
     private let state = NIOLockedValueBox(State())
 
     private init(_ descriptors: [CInt], address: SocketAddress, isInherited: Bool) {
@@ -60,7 +60,7 @@ final class QUICSockets: Sendable {
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress, count: Int) throws -> QUICSockets {
         // Another process's sockets would join the `SO_REUSEPORT` group.
-        try DatagramSocket.checkFree(address)
+        try DatagramSocket.checkAddressUnused(address)
         var sockets: [CInt] = []
         do {
             for _ in 0..<min(count, Self.maxSlots) { sockets.append(try DatagramSocket.open(address)) }
@@ -86,12 +86,12 @@ final class QUICSockets: Sendable {
     /// Claims up to `wanted` slots.
     ///
     /// With shared sockets it takes at most half the free ones, leaving some for others.
-    func claim(_ wanted: Int) -> [Int] {
+    func claimSlots(_ wanted: Int) -> [Int] {
         self.state.withLockedValue { state in
-            let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
-            let count = self.isInherited ? min(wanted, Self.maxClaimedSlots, (free.count + 1) / 2) : wanted
+            let freeSlots = self.descriptors.indices.filter { !self.isLocked(.owned, $0, state) }
+            let count = self.isInherited ? min(wanted, Self.maxClaimedSlots, (freeSlots.count + 1) / 2) : wanted
             var claimed: [Int] = []
-            for slot in free where claimed.count < count && self.set(.owned, slot, to: true, &state) {
+            for slot in freeSlots where claimed.count < count && self.setLock(.owned, slot, to: true, &state) {
                 claimed.append(slot)
             }
             return claimed
@@ -99,18 +99,18 @@ final class QUICSockets: Sendable {
     }
 
     /// Releases a slot that has no more connections.
-    func release(_ slot: Int) { self.state.withLockedValue { _ = self.set(.owned, slot, to: false, &$0) } }
+    func release(_ slot: Int) { self.state.withLockedValue { _ = self.setLock(.owned, slot, to: false, &$0) } }
 
     /// Whether no process currently owns the slot.
     func isFree(_ slot: Int) -> Bool {
-        self.descriptors.indices.contains(slot) && self.state.withLockedValue { !self.has(.owned, slot, $0) }
+        self.descriptors.indices.contains(slot) && self.state.withLockedValue { !self.isLocked(.owned, slot, $0) }
     }
 
     /// A snapshot of slot ownership.
     struct SlotStatus {
         /// The lowest slot that takes new connections; its owner reads the free ones.
         let firstAcceptingSlot: Int?
-        let free: [Int]
+        let freeSlots: [Int]
         /// Whether the kernel rejected the steering program.
         let attachFailed: Bool
     }
@@ -118,22 +118,25 @@ final class QUICSockets: Sendable {
     /// Marks this node's slots as accepting or not, and steers new connections to all instances' accepting slots.
     func updateSteering(_ slots: [Int], accepting: Bool) -> SlotStatus {
         self.state.withLockedValue { state in
-            for slot in slots { _ = self.set(.accepting, slot, to: accepting, &state) }
-            let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
-            let taking = self.descriptors.indices.filter { !free.contains($0) && self.has(.accepting, $0, state) }
+            for slot in slots { _ = self.setLock(.accepting, slot, to: accepting, &state) }
+            let freeSlots = self.descriptors.indices.filter { !self.isLocked(.owned, $0, state) }
+            let taking = self.descriptors.indices.filter {
+                !freeSlots.contains($0) && self.isLocked(.accepting, $0, state)
+            }
             // If no slot is accepting, new connections queue on a free socket for the next instance.
-            let steered = taking.isEmpty ? Array(free.prefix(1)) : taking
+            let steeredSlots = taking.isEmpty ? Array(freeSlots.prefix(1)) : taking
             // Instances that share the sockets overwrite one another's program, so one of them sets it each time.
-            let isDue = steered != state.steered || taking.first.map(slots.contains) == true && self.isInherited
-            state.steered = steered
+            let isDue =
+                steeredSlots != state.steeredSlots || taking.first.map(slots.contains) == true && self.isInherited
+            state.steeredSlots = steeredSlots
             let attachFailed =
                 isDue && self.descriptors.count > 1
-                && !SteeringProgram(newConnectionsTo: steered).attach(to: self.descriptors[0])
-            return SlotStatus(firstAcceptingSlot: taking.first, free: free, attachFailed: attachFailed)
+                && !SteeringProgram(newConnectionsTo: steeredSlots).attach(to: self.descriptors[0])
+            return SlotStatus(firstAcceptingSlot: taking.first, freeSlots: freeSlots, attachFailed: attachFailed)
         }
     }
 
-    private func has(_ kind: LockKind, _ slot: Int, _ state: State) -> Bool {
+    private func isLocked(_ kind: LockKind, _ slot: Int, _ state: State) -> Bool {
         if state.lockedBytes.contains(kind.rawValue + slot) { return true }
         guard self.isInherited else { return false }
         var lock = Self.lock(F_WRLCK, on: kind.rawValue + slot)
@@ -142,7 +145,7 @@ final class QUICSockets: Sendable {
     }
 
     /// False when another process has the lock.
-    private func set(_ kind: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
+    private func setLock(_ kind: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
         let byte = kind.rawValue + slot
         guard state.lockedBytes.contains(byte) != isSet else { return true }
         var lock = Self.lock(isSet ? F_WRLCK : F_UNLCK, on: byte)

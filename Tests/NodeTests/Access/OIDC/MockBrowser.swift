@@ -83,7 +83,7 @@ final class MockBrowser {
     func callback(_ parameters: [String: String], path: String = "/oauth2", at node: RunningNode? = nil) throws
         -> Message
     {
-        let query = parameters.map { "\($0)=\(PercentEncoding.escaped($1.utf8))" }.joined(separator: "&")
+        let query = parameters.map { "\($0)=\(PercentEncoding.encodeURLComponent($1.utf8))" }.joined(separator: "&")
         return try self.open("\(path)/callback?\(query)", at: node)
     }
 

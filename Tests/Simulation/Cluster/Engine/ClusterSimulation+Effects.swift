@@ -36,11 +36,11 @@ extension ClusterSimulation {
                 process.health?.forget(member.name, now: .microseconds(now), using: &random)
                 process.loads[member] = nil
                 process.healthReports[member] = nil
-            case .persist(let overrides):
+            case .persistOverrides(let overrides):
                 checker.keep(overrides, by: process)
                 hosts[process.host].savedOverrides = overrides
             case .joined: process.isJoined = true
-            case .alone, .surveyed, .resolved, .certificateDigest, .certificates: break
+            case .noPeersFound, .surveyCompleted, .resolved, .certificateDigest, .certificates: break
             case .nameConflict(let holder, _): process.nameHolder = holder
             case .staleEpoch(let holder): process.supersededBy = holder
             case .log(let note):
@@ -63,7 +63,7 @@ extension ClusterSimulation {
         }
         var bytes = payload
         if process.seals != nil {
-            guard let sealed = process.seals?.sealer.packet(payload) else {
+            guard let sealed = process.seals?.sealer.sealPacket(payload) else {
                 return checker.fail("a payload of \(payload.count) bytes cannot be sealed for a packet")
             }
             bytes = sealed
@@ -71,7 +71,7 @@ extension ClusterSimulation {
         checker.send(payload, sealed: bytes.count, to: address, by: process)
         statistics.packets += 1
         statistics.bytes += bytes.count
-        statistics.packetMax = max(statistics.packetMax, bytes.count)
+        statistics.maxPacket = max(statistics.maxPacket, bytes.count)
         guard let target = hostIndices[address] else { return }
         let datagram = Datagram(bytes: bytes, sender: process.identity, source: host.address)
         if attack.isWatching { attack.watch(datagram, to: target) }
@@ -91,13 +91,13 @@ extension ClusterSimulation {
         var bytes = payload
         var mark: SealedMessageID?
         if process.seals != nil {
-            guard let sealed = process.seals?.sealer.request(payload) else {
+            guard let sealed = process.seals?.sealer.sealRequest(payload) else {
                 return checker.fail("a request of \(payload.count) bytes cannot be sealed")
             }
             (bytes, mark) = (sealed.frame, sealed.mark)
         }
         statistics.streams += 1
-        statistics.frameMax = max(statistics.frameMax, bytes.count)
+        statistics.maxFrame = max(statistics.maxFrame, bytes.count)
         process.requests.updateValue(mark, forKey: id)
         queue.add(.requestFailed(process, id: id), at: now + timeout)
         guard let target = hostIndices[address], !hosts[process.host].doSendsFail else { return }
@@ -121,12 +121,12 @@ extension ClusterSimulation {
             return queue.add(.requestFailed(request.requester, id: request.id), at: now + 200)
         }
         guard host.stop == nil else {
-            if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(event) }
+            if host.backlog.count < SimulatedHost.maxBacklog { host.backlog.append(event) }
             return
         }
         var (payload, sender, mark) = (request.bytes, request.identity, SealedMessageID?.none)
         if process.seals != nil {
-            guard case .opened(let opened, _, let seal) = process.seals?.opener.request(request.bytes) else {
+            guard case .opened(let opened, _, let seal) = process.seals?.opener.openRequest(request.bytes) else {
                 return queue.add(.requestFailed(request.requester, id: request.id), at: now + 200)
             }
             (payload, sender, mark) = (opened, seal.sender, seal)
@@ -135,9 +135,9 @@ extension ClusterSimulation {
         statistics.steps += 1
         let (response, effects) = process.machine.respond(now: moment(of: host), request: payload, sender: sender)
         var frame = response
-        if let response, let mark { frame = process.seals?.sealer.response(response, to: mark) }
+        if let response, let mark { frame = process.seals?.sealer.sealResponse(response, to: mark) }
         perform(effects, of: process)
-        statistics.frameMax = max(statistics.frameMax, frame?.count ?? 0)
+        statistics.maxFrame = max(statistics.maxFrame, frame?.count ?? 0)
         if let frame, let delay = request.delay, network.isStreamOpen(request.requester.host, host.index) {
             let response = SimulatedTCPResponse(
                 bytes: frame,
@@ -154,7 +154,7 @@ extension ClusterSimulation {
         let process = response.requester
         var (payload, sender) = (Optional(response.bytes), Optional(response.sender))
         if let mark {
-            if case .opened(let opened, _, let seal) = process.seals?.opener.response(response.bytes, to: mark) {
+            if case .opened(let opened, _, let seal) = process.seals?.opener.openResponse(response.bytes, to: mark) {
                 (payload, sender) = (opened, seal.sender)
             } else {
                 (payload, sender) = (nil, nil)

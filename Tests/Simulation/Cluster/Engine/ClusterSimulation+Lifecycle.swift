@@ -20,9 +20,9 @@ extension ClusterSimulation {
             isReady: true
         )
         var settings = scenario.settings
-        settings.payloadMax = min(settings.payloadMax, PacketSealer.payloadMax(name: host.name))
+        settings.maxPayload = min(settings.maxPayload, PacketSealer.maxPayload(name: host.name))
         let machine = GossipMachine(
-            local: identity,
+            localIdentity: identity,
             address: host.address,
             metadata: metadata,
             settings: settings,
@@ -43,7 +43,7 @@ extension ClusterSimulation {
         beginHealth(process)
         checker.begin(process)
         log { "\(identity) begins" }
-        if !host.savedOverrides.isEmpty { step(process, .restored(host.savedOverrides)) }
+        if !host.savedOverrides.isEmpty { step(process, .restoreOverrides(host.savedOverrides)) }
         step(process, .start(seeds: scenario.seeds.map(SimulatedHost.address)))
         if let interval = scenario.interval {
             queue.add(.tick(process), at: now + Int64(random.below(Int(interval))))

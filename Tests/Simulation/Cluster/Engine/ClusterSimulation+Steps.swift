@@ -6,7 +6,7 @@ extension ClusterSimulation {
     /// The number of backends that are added and removed.
     ///
     /// More would slow the overrides whose propagation is measured.
-    private static let additionsMax = 8
+    private static let maxAdditions = 8
 
     /// The time between two checks whether all nodes agree, in microseconds.
     private var convergenceCheckInterval: Int64 { hosts.count > 12 ? 100_000 : 25_000 }
@@ -36,7 +36,7 @@ extension ClusterSimulation {
         case .setClock(let index, let milliseconds): hosts[index].clockOffset = milliseconds
         case .setOverride(let index, let subject, let isCleared): setOverride(index, subject, isCleared: isCleared)
         case .forget(let index, let other):
-            if let process = hosts[index].running { self.step(process, .forget(scenario.name(ofHost: other))) }
+            if let process = hosts[index].running { self.step(process, .forgetMember(scenario.name(ofHost: other))) }
         case .metadata(let index): changeMetadata(index)
         case .healthReports(let index): changeHealthReports(index)
         case .load(let index): changeLoad(index)
@@ -83,7 +83,7 @@ extension ClusterSimulation {
         let earlier = process.machine.overrides[about]
         step(process, .setOverride(about, value: isCleared ? nil : lastValue, expiry: nil))
         guard let backendOverride = process.machine.overrides[about], backendOverride != earlier else {
-            if process.machine.overrides.all.count(where: { $0.kind == .override }) >= scenario.settings.overridesMax {
+            if process.machine.overrides.all.count(where: { $0.kind == .override }) >= scenario.settings.maxOverrides {
                 return
             }
             return checker.fail("\(process.identity) decided on \(about) and nothing changed")
@@ -91,7 +91,7 @@ extension ClusterSimulation {
         log { "\(process.identity) decides \(backendOverride)" }
         checker.decide(backendOverride, after: earlier, by: process, of: self)
         // Members announce support for additions in their load reports.
-        if subject < Self.additionsMax, scenario.interval != nil { setPresence(process, subject, isCleared: isCleared) }
+        if subject < Self.maxAdditions, scenario.interval != nil { setPresence(process, subject, isCleared: isCleared) }
     }
 
     /// Adds or removes a backend alongside some overrides, so that every scenario covers additions.

@@ -128,18 +128,18 @@ final class ClusterSimulation {
     }
 
     private func hold(_ event: SimulationEvent, at host: SimulatedHost) {
-        if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(event) }
+        if host.backlog.count < SimulatedHost.maxBacklog { host.backlog.append(event) }
     }
 
     private func receive(_ datagram: Datagram, _ happening: SimulationEvent, at host: SimulatedHost) {
         guard let process = host.process else { return }
         guard host.stop == nil else { return hold(happening, at: host) }
         guard process.seals != nil else {
-            guard datagram.bytes.count <= PacketSealer.packetMax else { return }
+            guard datagram.bytes.count <= PacketSealer.maxPacket else { return }
             let event = GossipEvent.packet(payload: datagram.bytes, sender: datagram.sender, source: datagram.source)
             return step(process, event, heard: datagram.sender, junk: datagram.isJunk ? datagram : nil)
         }
-        guard let opening = process.seals?.opener.packet(datagram.bytes) else { return }
+        guard let opening = process.seals?.opener.openPacket(datagram.bytes) else { return }
         switch opening {
         case .opened(let payload, _, let mark):
             let event = GossipEvent.packet(payload: payload, sender: mark.sender, source: datagram.source)
@@ -151,7 +151,7 @@ final class ClusterSimulation {
                 || process.view?.members.contains { $0.identity == newest } ?? false
             let room = datagram.bytes.count - 100
             guard isKnown, room > 0 else { return }
-            let payload = PaddingPayload.bytes(size: min(room, process.machine.settings.payloadMax))
+            let payload = PaddingPayload.bytes(size: min(room, process.machine.settings.maxPayload))
             step(process, .packet(payload: payload, sender: sender, source: datagram.source))
         case .dropped: statistics.dropped += 1
         }

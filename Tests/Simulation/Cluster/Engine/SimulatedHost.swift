@@ -3,7 +3,7 @@
 /// A machine of the virtual network: an address at which processes run, one after the other.
 final class SimulatedHost {
     /// The maximum number of events queued for a paused process, roughly a socket buffer's worth.
-    static let backlogMax = 300
+    static let maxBacklog = 300
 
     let index: Int
     /// The member name of this host's processes.
@@ -120,9 +120,9 @@ struct SimulatedSealing {
 
     init(own: MemberIdentity, ring: KeyRing, settings: GossipSettings) {
         let security = ClusterSecurity.sealed(ring)
-        let size = settings.transferMax
-        sealer = PacketSealer(local: own, cluster: Self.cluster, security: security, transferMax: size)
-        opener = PacketOpener(local: own, cluster: Self.cluster, security: security, transferMax: size)
+        let size = settings.maxTransfer
+        sealer = PacketSealer(localIdentity: own, cluster: Self.cluster, security: security, maxTransfer: size)
+        opener = PacketOpener(localIdentity: own, cluster: Self.cluster, security: security, maxTransfer: size)
     }
 
     /// The test key derived from a number.

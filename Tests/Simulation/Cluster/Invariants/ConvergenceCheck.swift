@@ -104,7 +104,7 @@ extension ClusterView {
 extension MemberTable {
     /// The records in one line.
     var summary: String {
-        sorted.map { slot in
+        sortedSlots.map { slot in
             let entry = entries[slot]
             return "\(entry.identity.name)@\(entry.identity.epoch % 1_000_000)/\(entry.incarnation)\(entry.state.name)"
         }.joined(separator: " ")

@@ -18,11 +18,11 @@ extension InvariantChecker {
         limits.waiting =
             machine.probes.count + machine.relayedProbes.count + machine.suspicions.count
             + machine.verifications.count + machine.exchanges.count + machine.rebroadcasts.count
-        limits.relayedBytes = machine.relayBatch.bytes
-        if limits.members > settings.membersMax || machine.table.count > settings.membersMax {
+        limits.relayedBytes = machine.relayBatch.byteCount
+        if limits.members > settings.maxMembers || machine.table.count > settings.maxMembers {
             fail("\(process.identity) holds \(limits.members) members")
         }
-        if limits.overrides > settings.overridesMax {
+        if limits.overrides > settings.maxOverrides {
             fail("\(process.identity) holds \(limits.overrides) decisions")
         }
         if limits.updates > 512 { fail("\(process.identity) has \(limits.updates) queued updates") }
@@ -35,7 +35,7 @@ extension InvariantChecker {
         if limits.relayedBytes > 256 << 10 { fail("\(process.identity) relays \(limits.relayedBytes) bytes") }
         measures.limits.merge(limits)
         guard !isHostile else { return }
-        for slot in machine.table.sorted {
+        for slot in machine.table.sortedSlots {
             let entry = machine.table.entries[slot]
             let last = process.incarnations[entry.identity] ?? 0
             if entry.incarnation < last {

@@ -13,7 +13,7 @@ extension InvariantChecker {
         // Wait only for members that have joined, are running and are known to the origin.
         let others = simulation.members.filter { member in
             member !== process && member.isJoined && simulation.hosts[member.host].stop == nil
-                && process.view?.live.contains { $0.identity == member.identity } ?? false
+                && process.view?.liveMembers.contains { $0.identity == member.identity } ?? false
         }
         guard !others.isEmpty, process.isJoined else { return }
         overrides[backendOverride] = Propagation(
@@ -47,7 +47,7 @@ extension InvariantChecker {
     func keep(_ overrides: [BackendOverride], by process: SimulatedProcess) {
         for kind in BackendOverride.Kind.allCases {
             let count = overrides.count { $0.kind == kind }
-            if count > settings.overridesMax { fail("\(process.identity) keeps \(count) \(kind.rawValue)") }
+            if count > settings.maxOverrides { fail("\(process.identity) keeps \(count) \(kind.rawValue)") }
         }
         guard !isHostile, overrides.count <= 64 else { return }
         for backendOverride in overrides {

@@ -10,7 +10,7 @@ extension SimulatedProcess {
 
 extension InvariantChecker {
     /// The maximum time after a member's exit at which its packets can still arrive, in microseconds.
-    private static let packetLifetimeMax: Int64 = 70_000_000
+    private static let maxPacketLifetime: Int64 = 70_000_000
 
     /// A process publishes a view.
     func publish(_ view: ClusterView, by process: SimulatedProcess, of simulation: ClusterSimulation) {
@@ -61,7 +61,7 @@ extension InvariantChecker {
         if heard != identity {
             return fail("\(identity) comes back at \(process.identity) through \(heard?.name ?? "nobody")")
         }
-        if let endedAt = life?.endedAt, now - endedAt > Self.packetLifetimeMax {
+        if let endedAt = life?.endedAt, now - endedAt > Self.maxPacketLifetime {
             fail("\(identity) comes back at \(process.identity) long after its end")
         }
     }

@@ -7,7 +7,7 @@ final class InvariantChecker {
     /// The longest pause, in microseconds, that must not get a process declared dead.
     ///
     /// Three failed probe stages take at least 0.4 s, and a suspect then has 1.5 s to refute.
-    static let stopMax: Int64 = 1_900_000
+    static let maxStop: Int64 = 1_900_000
 
     /// A process and how it ended.
     struct ProcessRecord {
@@ -82,7 +82,7 @@ final class InvariantChecker {
     func stop(for duration: Duration, of simulation: ClusterSimulation) {
         stopsUntil.removeAll { $0 < now }
         let length = duration.wholeMicroseconds
-        if length > Self.stopMax || !stopsUntil.isEmpty { disturb("a stop of \(duration)") }
+        if length > Self.maxStop || !stopsUntil.isEmpty { disturb("a stop of \(duration)") }
         stopsUntil.append(now + length + 1_000_000)
         // A stopped host receives nothing.
         overrides = [:]
@@ -119,7 +119,7 @@ final class InvariantChecker {
             !simulation.members.contains(where: \.isDegraded)
         else { return }
         let waiting = simulation.members.filter { member in
-            member.view?.live.contains { $0.identity == process.identity } ?? false
+            member.view?.liveMembers.contains { $0.identity == process.identity } ?? false
         }
         guard !waiting.isEmpty else { return }
         let identities = Set(waiting.map(\.identity))
@@ -154,7 +154,7 @@ final class InvariantChecker {
 
     /// A packet is sent.
     func send(_ payload: [UInt8], sealed: Int, to address: PeerAddress, by process: SimulatedProcess) {
-        if payload.count > settings.payloadMax || sealed > PacketSealer.packetMax {
+        if payload.count > settings.maxPayload || sealed > PacketSealer.maxPacket {
             fail("\(process.identity) sends \(payload.count) bytes, \(sealed) with the seal")
         }
         guard address == SimulatedAttacker.address else { return }

@@ -26,9 +26,9 @@ struct SimulationStatistics: Equatable {
     var steps = 0
     var packets = 0
     var bytes = 0
-    var packetMax = 0
+    var maxPacket = 0
     var streams = 0
-    var frameMax = 0
+    var maxFrame = 0
     var dropped = 0
     var junk = 0
     var falseSuspicions = 0
@@ -67,9 +67,9 @@ struct SimulationStatistics: Equatable {
         steps += other.steps
         packets += other.packets
         bytes += other.bytes
-        packetMax = max(packetMax, other.packetMax)
+        maxPacket = max(maxPacket, other.maxPacket)
         streams += other.streams
-        frameMax = max(frameMax, other.frameMax)
+        maxFrame = max(maxFrame, other.maxFrame)
         dropped += other.dropped
         junk += other.junk
         falseSuspicions += other.falseSuspicions
@@ -104,7 +104,7 @@ struct SimulationStatistics: Equatable {
             .map { "\($0.key.rawValue) \(Self.spread($0.value))" }
         return
             "\(runs) runs, \(virtualMicroseconds / 1_000_000) virtual seconds, \(steps) steps, \(packets) packets of "
-            + "\(bytes / max(1, packets)) bytes (max \(packetMax)), \(streams) requests over TCP (max \(frameMax) bytes); "
+            + "\(bytes / max(1, packets)) bytes (max \(maxPacket)), \(streams) requests over TCP (max \(maxFrame) bytes); "
             + "p50/p99/max: override at all \(Self.spread(overridesAtAll)), at each \(Self.spread(overridesAtEach)), "
             + "crash known \(Self.spread(crashes)); agreed after: \(claims.joined(separator: ", ")); "
             + "\(falseSuspicions) false suspicions, \(refutations) refutations, \(junk) junk packets; most held: "
@@ -128,14 +128,14 @@ struct ClusterOutcome {
 
 /// A readable log of the most recent events.
 struct ClusterTrace {
-    private static let linesMax = 300
+    private static let maxLines = 300
     private var lines: [String] = []
 
     mutating func add(_ line: String, at time: Int64) {
         lines.append("\(time / 1_000) ms: \(line)")
-        if lines.count > 2 * Self.linesMax { lines.removeFirst(Self.linesMax) }
+        if lines.count > 2 * Self.maxLines { lines.removeFirst(Self.maxLines) }
     }
 
     var end: String { lines.suffix(40).joined(separator: "\n") }
-    var text: String { lines.suffix(Self.linesMax).joined(separator: "\n") }
+    var text: String { lines.suffix(Self.maxLines).joined(separator: "\n") }
 }

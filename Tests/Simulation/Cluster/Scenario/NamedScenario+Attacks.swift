@@ -23,8 +23,8 @@ extension NamedScenario {
             )
         },
         NamedScenario(name: "who can forge packets fills no memory", seeds: 2) { scenario, random in
-            scenario.settings.membersMax = 64
-            scenario.settings.overridesMax = 200
+            scenario.settings.maxMembers = 64
+            scenario.settings.maxOverrides = 200
             scenario.hostCount = 3
             scenario.begin(&random)
             scenario.add(.junk(.forged, 0))

@@ -24,7 +24,7 @@ extension NamedScenario {
             scenario,
             random in
             scenario.hostCount = 9
-            scenario.settings.meshMax = 6
+            scenario.settings.maxMesh = 6
             scenario.interval = 200_000
             for host in 0..<6 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(200))))) }
             scenario.add(.settle(.start, within: .seconds(8)))
@@ -65,7 +65,7 @@ extension NamedScenario {
         NamedScenario(name: "more decisions than the limit are refused, and those there are agreed", seeds: 1) {
             scenario,
             random in
-            scenario.settings.overridesMax = 40
+            scenario.settings.maxOverrides = 40
             scenario.hostCount = 3
             scenario.begin(&random)
             for subject in 0..<60 {

@@ -120,7 +120,7 @@ extension NamedScenario {
 
 extension ClusterSimulation {
     /// The number of live members in each host's view.
-    var sizesOfViews: [Int] { hosts.map { $0.process?.view?.live.count ?? 0 } }
+    var sizesOfViews: [Int] { hosts.map { $0.process?.view?.liveMembers.count ?? 0 } }
     /// The process of a host.
     func process(_ index: Int) -> SimulatedProcess? { hosts[index].process }
 }

@@ -26,8 +26,8 @@ struct LegacyHealthState: SimulatedHealthState {
         silentSince = now
     }
 
-    var nextEvent: Duration? {
-        let stale = records.map { $0.checkedAt + timing.freshFor }.min()
+    var nextTickAt: Duration? {
+        let stale = records.map { $0.checkedAt + timing.reportTTL }.min()
         let silence = isChecking ? nil : silentSince.map { $0 + timing.reportTimeout }
         return [stale, silence].compactMap { $0 }.min()
     }
@@ -38,7 +38,8 @@ struct LegacyHealthState: SimulatedHealthState {
         }
     }
 
-    mutating func assigned(to checkers: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change {
+    mutating func setCandidates(to checkers: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
+    {
         self.checkers = checkers
         return settle(now: now)
     }
@@ -61,7 +62,7 @@ struct LegacyHealthState: SimulatedHealthState {
 
     mutating func recordCheck(_ history: CheckHistory, now: Duration) -> ClusterHealthState.Change {
         guard isChecking else { return .none }
-        store(Record(member: own, isUp: history.state == .up, streak: history.confirmations, checkedAt: now))
+        store(Record(member: own, isUp: history.state == .up, streak: history.confirmingResultCount, checkedAt: now))
         return settle(now: now)
     }
 
@@ -78,7 +79,7 @@ struct LegacyHealthState: SimulatedHealthState {
     }
 
     private mutating func settle(now: Duration) -> ClusterHealthState.Change {
-        records.removeAll { now - $0.checkedAt >= timing.freshFor }
+        records.removeAll { now - $0.checkedAt >= timing.reportTTL }
         silentSince = records.contains { $0.member != own } ? nil : silentSince ?? now
         let wasChecking = isChecking
         isChecking = checkers.contains(own) || silentSince.map { now - $0 >= timing.reportTimeout } ?? false
@@ -86,8 +87,8 @@ struct LegacyHealthState: SimulatedHealthState {
         let before = state
         state = majorityState()
         return .init(
-            verdict: state == before ? .unchanged : state == .up ? .becameUp : .becameDown,
-            checks: isChecking == wasChecking ? .unchanged : isChecking ? .begin : .end
+            transition: state == before ? .unchanged : state == .up ? .becameUp : .becameDown,
+            checkAction: isChecking == wasChecking ? .unchanged : isChecking ? .startChecking : .stopChecking
         )
     }
 
@@ -104,8 +105,8 @@ struct LegacyHealthState: SimulatedHealthState {
 
     // Features that the first release lacked.
     var isDownOnlyByPeers: Bool { false }
-    mutating func requestsSucceeded(now: Duration) {}
-    mutating func requestsFailed(now: Duration) -> ClusterHealthState.Change { .none }
+    mutating func recordRequestSuccess(now: Duration) {}
+    mutating func recordRequestFailures(now: Duration) -> ClusterHealthState.Change { .none }
     mutating func setPoolDown(_ isPoolDown: Bool, now: Duration) -> ClusterHealthState.Change { .none }
     func report(_ members: inout FaultyMemberDetector) {}
 }

@@ -8,15 +8,15 @@ protocol SimulatedHealthState {
     var state: CheckHistory.State { get }
     var isChecking: Bool { get }
     var isDownOnlyByPeers: Bool { get }
-    var nextEvent: Duration? { get }
+    var nextTickAt: Duration? { get }
     func localObservation(now: Duration) -> ClusterHealthState.Observation?
 
-    mutating func assigned(to: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
+    mutating func setCandidates(to: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
     mutating func receiveReport(from: String, _: ClusterHealthState.Observation, now: Duration)
         -> ClusterHealthState.Change
     mutating func recordCheck(_: CheckHistory, now: Duration) -> ClusterHealthState.Change
-    mutating func requestsSucceeded(now: Duration)
-    mutating func requestsFailed(now: Duration) -> ClusterHealthState.Change
+    mutating func recordRequestSuccess(now: Duration)
+    mutating func recordRequestFailures(now: Duration) -> ClusterHealthState.Change
     mutating func setPoolDown(_: Bool, now: Duration) -> ClusterHealthState.Change
     mutating func removeMember(_: String, now: Duration) -> ClusterHealthState.Change
     mutating func tick(now: Duration) -> ClusterHealthState.Change
@@ -26,5 +26,5 @@ protocol SimulatedHealthState {
 extension ClusterHealthState: SimulatedHealthState {
     static var candidateCount: Int { CheckerAssignment.candidateCount }
 
-    func report(_ members: inout FaultyMemberDetector) { members.count(self) }
+    func report(_ members: inout FaultyMemberDetector) { members.countReports(self) }
 }

@@ -16,9 +16,9 @@ final class CompressedBody {
     /// Whether encoder memory is reserved.
     ///
     /// A body without a reservation is compressed in one call.
-    private var isReserved = true
+    private var hasEncoderReservation = true
     private let kind: CompressionScheduler.EncoderKind
-    private let connectionPool: CompressionScheduler
+    private let scheduler: CompressionScheduler
     /// Nil once the exchange has ended.
     private var exchange: Exchange?
     private var pendingInput: [ByteBuffer] = []
@@ -30,7 +30,7 @@ final class CompressedBody {
     private var needsFlush = false
     /// Whether the backend has closed the connection, which ends a close-delimited body.
     private var isInputEnded = false
-    private(set) var isWritten = false
+    private(set) var isFullyWritten = false
     var isQueued = false
 
     /// Returns nil if the event loop's encoder memory is exhausted.
@@ -40,13 +40,13 @@ final class CompressedBody {
         of exchange: Exchange,
         _ kind: CompressionScheduler.EncoderKind,
         key: Int?,
-        in connectionPool: CompressionScheduler
+        in scheduler: CompressionScheduler
     ) {
-        guard connectionPool.reserve(kind) else { return nil }
+        guard scheduler.reserve(kind) else { return nil }
         self.kind = kind
-        self.connectionPool = connectionPool
+        self.scheduler = scheduler
         self.exchange = exchange
-        self.cacheCursor = key.flatMap { CompressionCacheCursor(key: $0, in: connectionPool.cache) }
+        self.cacheCursor = key.flatMap { CompressionCacheCursor(key: $0, in: scheduler.cache) }
     }
 
     /// Releases all resources when the exchange ends.
@@ -54,18 +54,18 @@ final class CompressedBody {
         guard self.exchange != nil else { return }
         self.exchange = nil
         self.pendingInput = []
-        self.cacheCursor?.end(isComplete: self.isWritten)
+        self.cacheCursor?.end(isComplete: self.isFullyWritten)
         self.releaseEncoder()
     }
 
     private func releaseEncoder() {
-        if self.isReserved { self.connectionPool.release(self.kind) }
-        self.isReserved = false
-        if let encoder = self.encoder.take() { self.connectionPool.recycle(encoder, self.kind) }
+        if self.hasEncoderReservation { self.scheduler.release(self.kind) }
+        self.hasEncoderReservation = false
+        if let encoder = self.encoder.take() { self.scheduler.recycle(encoder, self.kind) }
     }
 
     /// Whether work remains, which pauses the backend and keeps the exchange open.
-    var isBusy: Bool { !self.pendingInput.isEmpty || (self.isComplete && !self.isWritten) }
+    var isBusy: Bool { !self.pendingInput.isEmpty || (self.isComplete && !self.isFullyWritten) }
 
     private var isComplete: Bool { self.isInputEnded || self.exchange?.responseBody.isComplete == true }
 
@@ -78,26 +78,26 @@ final class CompressedBody {
 
     /// Compresses as much queued input as this event loop iteration's budget allows.
     func compress(into output: inout ByteBuffer) {
-        guard !self.isWritten else { return }
+        guard !self.isFullyWritten else { return }
         if self.isComplete, self.remainingCachedOutput == nil {
-            self.remainingCachedOutput = self.cacheCursor?.result(waiting: &self.pendingInput)
+            self.remainingCachedOutput = self.cacheCursor?.cachedOutput(waiting: &self.pendingInput)
         }
         guard self.remainingCachedOutput == nil else { return self.writeCached(to: &output) }
-        guard self.pendingInput.isEmpty || self.connectionPool.remainingBudget(for: self.kind) > 0 else {
+        guard self.pendingInput.isEmpty || self.scheduler.remainingBudget(for: self.kind) > 0 else {
             return self.deferToNextIteration()
         }
         var isEnded = false
         while var chunk = self.pendingInput.first {
-            let room = self.isReserved ? self.connectionPool.remainingBudget(for: self.kind) : .max
+            let room = self.hasEncoderReservation ? self.scheduler.remainingBudget(for: self.kind) : .max
             guard room > 0, let part = chunk.readSlice(length: min(room, chunk.readableBytes)) else {
-                self.connectionPool.enqueue(self)
+                self.scheduler.enqueue(self)
                 return
             }
             if chunk.readableBytes > 0 { self.pendingInput[0] = chunk } else { self.pendingInput.removeFirst() }
             // Signaling the end with the last bytes saves the encoder from copying them into its window.
             isEnded = self.pendingInput.isEmpty && self.isComplete
             self.write(part, isEnded ? .end : .more, to: &output)
-            self.connectionPool.spend(part.readableBytes, by: self.kind)
+            self.scheduler.chargeBudget(part.readableBytes, by: self.kind)
         }
         guard self.isComplete else { return }
         if !isEnded { self.write(ByteBuffer(), .end, to: &output) }
@@ -109,12 +109,12 @@ final class CompressedBody {
     /// A small, complete body needs an encoder for only one call, so it releases its reservation. Otherwise a few
     /// hundred waiting clients would exhaust the encoder memory and disable compression for other responses.
     private func deferToNextIteration() {
-        if self.isReserved, self.encoder == nil, self.isComplete,
+        if self.hasEncoderReservation, self.encoder == nil, self.isComplete,
             self.pendingInput.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesPerIteration
         {
             self.releaseEncoder()
         }
-        self.connectionPool.enqueue(self)
+        self.scheduler.enqueue(self)
     }
 
     /// Writes the next chunk of a cache hit, so that a slow client does not get all of it queued at once.
@@ -124,12 +124,12 @@ final class CompressedBody {
             return
         }
         Self.write(chunk: part, to: &output)
-        if part.readableBytes < rest { self.connectionPool.enqueue(self) } else { self.writeEnd(to: &output) }
+        if part.readableBytes < rest { self.scheduler.enqueue(self) } else { self.writeEnd(to: &output) }
     }
 
     private func writeEnd(to output: inout ByteBuffer) {
         output.writeImmutableBuffer(BodyReader.lastChunk)
-        self.isWritten = true
+        self.isFullyWritten = true
         // Release now, so the next response in this round can reuse the encoder.
         self.releaseEncoder()
     }
@@ -142,7 +142,7 @@ final class CompressedBody {
     }
 
     private func flush(into output: inout ByteBuffer) {
-        guard self.needsFlush, self.pendingInput.isEmpty, !self.isWritten else { return }
+        guard self.needsFlush, self.pendingInput.isEmpty, !self.isFullyWritten else { return }
         self.write(ByteBuffer(), .flush, to: &output)
     }
 
@@ -152,36 +152,36 @@ final class CompressedBody {
     /// Handles a backend close that delimits or follows the complete response.
     func backendEnded() {
         self.isInputEnded = true
-        self.connectionPool.enqueue(self)
+        self.scheduler.enqueue(self)
     }
 
     /// Compresses some bytes and writes the result as a chunk.
     private func write(_ part: ByteBuffer, _ purpose: FlushMode, to output: inout ByteBuffer) {
-        let encoder = self.encoder ?? self.connectionPool.take(self.kind)
+        let encoder = self.encoder ?? self.scheduler.takeEncoder(self.kind)
         self.encoder = encoder
-        self.connectionPool.scratch.clear()
+        self.scheduler.scratchBuffer.clear()
         part.withUnsafeReadableBytes { input in
             var rest = input
             var isDone = false
             while !isDone {
-                self.connectionPool.scratch.writeWithUnsafeMutableBytes(minimumWritableBytes: 4_096) { room in
+                self.scheduler.scratchBuffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 4_096) { room in
                     let step = encoder.encode(rest, purpose, into: room)
-                    rest = UnsafeRawBufferPointer(rebasing: rest[step.read...])
+                    rest = UnsafeRawBufferPointer(rebasing: rest[step.bytesRead...])
                     isDone = step.isDone
-                    return step.written
+                    return step.bytesWritten
                 }
             }
         }
         self.needsFlush = purpose == .more
-        self.cacheCursor?.record(encoded: self.connectionPool.scratch)
-        Self.write(chunk: self.connectionPool.scratch, to: &output)
+        self.cacheCursor?.record(encoded: self.scheduler.scratchBuffer)
+        Self.write(chunk: self.scheduler.scratchBuffer, to: &output)
     }
 
     private static func write(chunk: ByteBuffer, to output: inout ByteBuffer) {
         let size = chunk.readableBytes
         // An empty chunk would mark the body's end.
         guard size > 0 else { return }
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.lengthMax) {
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.maxLength) {
             ChunkSizeLine.write(UInt64(size), into: $0)
         }
         output.writeImmutableBuffer(chunk)
@@ -191,7 +191,7 @@ final class CompressedBody {
     // MARK: Later iterations
 
     /// Resumes compression when the client becomes writable.
-    func clientResumed() { if self.isBusy { self.connectionPool.enqueue(self) } }
+    func clientResumed() { if self.isBusy { self.scheduler.enqueue(self) } }
 
     /// Compresses more of the body and queues it for the client; returns whether ``send()`` has to follow.
     func resume() -> Bool {
@@ -209,9 +209,9 @@ final class CompressedBody {
     func send() {
         guard let exchange = self.exchange else { return }
         let now = exchange.worker.now
-        guard !self.isWritten else {
+        guard !self.isFullyWritten else {
             let upstream = exchange.upstream
-            let isClean = exchange.attempt?.tail == nil && !exchange.responseBody.isAmbiguous
+            let isClean = exchange.attempt?.unparsedBytes == nil && !exchange.responseBody.isAmbiguous
             exchange.finish(nil, isClean: isClean, now: now)
             upstream?.resumeReading()
             return
@@ -220,6 +220,6 @@ final class CompressedBody {
         exchange.setDeadline(now: now)
         guard exchange.isClientWritable else { return }
         exchange.upstream?.resumeReading()
-        if let file = exchange.extras?.file { file.sendMore(exchange, now: now) }
+        if let file = exchange.extras?.fileBody { file.sendMore(exchange, now: now) }
     }
 }

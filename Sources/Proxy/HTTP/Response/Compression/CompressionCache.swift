@@ -15,21 +15,21 @@ final class CompressionCache {
     private static let maxRecordings = 4
 
     final class Body {
-        var plain = ByteBuffer()
+        var uncompressed = ByteBuffer()
         /// The compressed body, without chunked framing.
         var encoded = ByteBuffer()
         fileprivate var lastUse = 0
 
-        fileprivate var cachedBytes: Int { self.plain.capacity + self.encoded.capacity }
+        fileprivate var cachedBytes: Int { self.uncompressed.capacity + self.encoded.capacity }
     }
 
     private var bodies: [Int: Body] = [:]
     /// Keys seen once.
     ///
     /// Most responses never repeat, so only the second occurrence is recorded.
-    private var seen: Set<Int> = []
-    private var recordings: Set<Int> = []
-    private var uses = 0
+    private var keysSeenOnce: Set<Int> = []
+    private var recordingKeys: Set<Int> = []
+    private var accessCounter = 0
     private(set) var cachedBytes = 0
 
     /// Returns a response's cache key, or nil if it has neither `ETag` nor `Last-Modified`.
@@ -38,21 +38,23 @@ final class CompressionCache {
     /// to other pools.
     static func key(of head: UnsafeRawBufferPointer, from pool: String?, kind: CompressionScheduler.EncoderKind) -> Int?
     {
-        guard let version = HeaderLines.list(of: "etag", in: head) ?? HeaderLines.list(of: "last-modified", in: head)
+        guard
+            let version = HeaderLines.joinedValues(of: "etag", in: head)
+                ?? HeaderLines.joinedValues(of: "last-modified", in: head)
         else { return nil }
         var hasher = Hasher()
         hasher.combine(pool)
         hasher.combine(kind)
         version.withUnsafeBytes { hasher.combine(bytes: $0) }
-        HeaderLines.list(of: "content-length", in: head)?.withUnsafeBytes { hasher.combine(bytes: $0) }
+        HeaderLines.joinedValues(of: "content-length", in: head)?.withUnsafeBytes { hasher.combine(bytes: $0) }
         return hasher.finalize()
     }
 
     /// Returns the cached body and marks it as recently used.
     func body(at key: Int) -> Body? {
         guard let body = self.bodies[key] else { return nil }
-        self.uses += 1
-        body.lastUse = self.uses
+        self.accessCounter += 1
+        body.lastUse = self.accessCounter
         return body
     }
 
@@ -62,17 +64,19 @@ final class CompressionCache {
     ///
     /// If true, the caller must call ``endRecording(of:as:)``.
     func beginRecording(of key: Int) -> Bool {
-        if self.seen.count >= Self.maxCount { self.seen.removeAll(keepingCapacity: true) }
-        guard !self.seen.insert(key).inserted, self.recordings.count < Self.maxRecordings else { return false }
-        self.seen.remove(key)
-        return self.recordings.insert(key).inserted
+        if self.keysSeenOnce.count >= Self.maxCount { self.keysSeenOnce.removeAll(keepingCapacity: true) }
+        guard !self.keysSeenOnce.insert(key).inserted, self.recordingKeys.count < Self.maxRecordings else {
+            return false
+        }
+        self.keysSeenOnce.remove(key)
+        return self.recordingKeys.insert(key).inserted
     }
 
     /// Caches a body, evicting the least recently used.
     ///
     /// Pass nil if it was incomplete or too large.
     func endRecording(of key: Int, as body: Body?) {
-        self.recordings.remove(key)
+        self.recordingKeys.remove(key)
         guard let body else { return }
         self.remove(key)
         while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes || self.bodies.count >= Self.maxCount,
@@ -114,16 +118,16 @@ struct CompressionCacheCursor {
     mutating func add(_ chunk: ByteBuffer, waiting: inout [ByteBuffer]) {
         switch self.state {
         case .comparing(let body, let count):
-            guard body.plain.getSlice(at: count, length: chunk.readableBytes) != chunk else {
+            guard body.uncompressed.getSlice(at: count, length: chunk.readableBytes) != chunk else {
                 self.state = .comparing(body, count: count + chunk.readableBytes)
                 return
             }
             self.stopComparing(waiting: &waiting)
         case .recording(let body):
-            if body.plain.readableBytes + chunk.readableBytes > CompressionCache.maxBodySize {
+            if body.uncompressed.readableBytes + chunk.readableBytes > CompressionCache.maxBodySize {
                 self.end(isComplete: false)
             } else {
-                body.plain.writeImmutableBuffer(chunk)
+                body.uncompressed.writeImmutableBuffer(chunk)
             }
         case .finished: break
         }
@@ -131,15 +135,17 @@ struct CompressionCacheCursor {
     }
 
     /// Returns the cached output if the complete body matched; otherwise appends the withheld bytes to `waiting`.
-    mutating func result(waiting: inout [ByteBuffer]) -> ByteBuffer? {
-        if case .comparing(let body, let count) = self.state, count == body.plain.readableBytes { return body.encoded }
+    mutating func cachedOutput(waiting: inout [ByteBuffer]) -> ByteBuffer? {
+        if case .comparing(let body, let count) = self.state, count == body.uncompressed.readableBytes {
+            return body.encoded
+        }
         self.stopComparing(waiting: &waiting)
         return nil
     }
 
     private mutating func stopComparing(waiting: inout [ByteBuffer]) {
         guard case .comparing(let body, let count) = self.state else { return }
-        if count > 0, let same = body.plain.getSlice(at: 0, length: count) { waiting.append(same) }
+        if count > 0, let same = body.uncompressed.getSlice(at: 0, length: count) { waiting.append(same) }
         self.store.remove(self.key)
         self.state = .finished
     }

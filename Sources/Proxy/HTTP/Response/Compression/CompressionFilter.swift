@@ -33,7 +33,7 @@ enum CompressionFilter {
         func verdict(_ coding: ContentCoding?) -> CompressionRules.Action {
             compression.action(on: head, coding: coding, hasBody: hasBody, cachedETags: self.clientETags(of: exchange))
         }
-        let wanted = verdict(hasBody || exchange.method == .head ? exchange.coding : nil)
+        let wanted = verdict(hasBody || exchange.method == .head ? exchange.contentCoding : nil)
         guard case .encode = wanted, hasBody else { return wanted }
         return self.beginBody(of: exchange, head, level: level) ? wanted : verdict(nil)
     }
@@ -52,20 +52,21 @@ enum CompressionFilter {
     /// Returns the client's `If-None-Match` value.
     private static func clientETags(of exchange: Exchange) -> [UInt8] {
         if let known = exchange.extras?.clientETags { return known }
-        return exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "if-none-match", in: $0) } ?? []
+        return exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.joinedValues(of: "if-none-match", in: $0) }
+            ?? []
     }
 
     /// Starts compressing the body, or returns false if encoder memory is exhausted.
     private static func beginBody(of exchange: Exchange, _ head: UnsafeRawBufferPointer, level: Int) -> Bool {
-        guard let coding = exchange.coding else { return false }
+        guard let coding = exchange.contentCoding else { return false }
         // Server-sent event streams are long-lived and may be many, so they use low-memory encoders.
         let type = HeaderLines(head).first { $0.isNamed("content-type") }
         let isSmall = type?.value.starts(with: "text/event-stream".utf8) == true
         let kind = CompressionScheduler.EncoderKind(coding: coding, level: level, isLowMemory: isSmall)
         let pool = exchange.pool?.settings.name
         let key = isSmall ? nil : CompressionCache.key(of: head, from: pool, kind: kind)
-        let body = CompressedBody(of: exchange, kind, key: key, in: exchange.worker.compression)
-        if let body { exchange.ensureExtras().compressed = body }
+        let body = CompressedBody(of: exchange, kind, key: key, in: exchange.worker.compressionScheduler)
+        if let body { exchange.ensureExtras().compressedBody = body }
         return body != nil
     }
 }

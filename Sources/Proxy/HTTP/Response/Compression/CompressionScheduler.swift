@@ -18,17 +18,17 @@ final class CompressionScheduler {
 
     private let eventLoop: any EventLoop
     /// The budget used in this iteration, in bytes at the fastest level.
-    private var spent = 0
+    private var spentBudget = 0
     /// The bodies queued for later iterations, oldest first.
-    private var waiting: [CompressedBody] = []
+    private var queuedBodies: [CompressedBody] = []
     private var isRoundScheduled = false
     private(set) var idleEncoders: [(kind: EncoderKind, encoder: any BodyEncoder)] = []
     /// The memory size of each encoder kind used so far.
-    private var sizes: [EncoderKind: Int] = [:]
+    private var memorySizeByKind: [EncoderKind: Int] = [:]
     /// The encoder memory reserved by responses in progress.
     private(set) var reservedBytes = 0
     /// The output buffer shared by all encoders.
-    var scratch = ByteBuffer()
+    var scratchBuffer = ByteBuffer()
     let cache = CompressionCache()
 
     /// The settings that must match for an encoder to be reused.
@@ -57,24 +57,24 @@ final class CompressionScheduler {
     /// Returns false at the memory limit.
     func reserve(_ kind: EncoderKind) -> Bool {
         guard self.reservedBytes < Self.maxReservedBytes else { return false }
-        if self.sizes[kind] == nil, let first = kind.makeEncoder() {
-            self.sizes[kind] = first.memorySize
+        if self.memorySizeByKind[kind] == nil, let first = kind.makeEncoder() {
+            self.memorySizeByKind[kind] = first.memorySize
             self.addIdle(first, kind)
         }
-        guard let size = self.sizes[kind] else { return false }
+        guard let size = self.memorySizeByKind[kind] else { return false }
         self.reservedBytes += size
         return true
     }
 
     /// Releases a reservation.
-    func release(_ kind: EncoderKind) { self.reservedBytes -= self.sizes[kind] ?? 0 }
+    func release(_ kind: EncoderKind) { self.reservedBytes -= self.memorySizeByKind[kind] ?? 0 }
 
     /// Returns an encoder.
     ///
     /// The caller must have a reservation, or recycle the encoder immediately.
     ///
     /// Responses take one only when they run, so queued responses share a few encoders, which stay in the CPU cache.
-    func take(_ kind: EncoderKind) -> any BodyEncoder {
+    func takeEncoder(_ kind: EncoderKind) -> any BodyEncoder {
         if let index = self.idleEncoders.lastIndex(where: { $0.kind == kind }) {
             return self.idleEncoders.remove(at: index).encoder
         }
@@ -96,13 +96,13 @@ final class CompressionScheduler {
 
     /// Returns how many bytes may still be compressed in this iteration, or 0 if too few to be worthwhile.
     func remainingBudget(for kind: EncoderKind) -> Int {
-        let room = (Self.maxBytesPerIteration - self.spent) / kind.cost
+        let room = (Self.maxBytesPerIteration - self.spentBudget) / kind.cost
         return room < min(Self.minChunkSize, kind.bytesPerIteration) ? 0 : room
     }
 
     /// Charges compressed bytes to this iteration's budget.
-    func spend(_ bytes: Int, by kind: EncoderKind) {
-        self.spent += bytes * kind.cost
+    func chargeBudget(_ bytes: Int, by kind: EncoderKind) {
+        self.spentBudget += bytes * kind.cost
         self.scheduleRound()
     }
 
@@ -110,7 +110,7 @@ final class CompressionScheduler {
     func enqueue(_ body: CompressedBody) {
         guard !body.isQueued else { return }
         body.isQueued = true
-        self.waiting.append(body)
+        self.queuedBodies.append(body)
         self.scheduleRound()
     }
 
@@ -123,14 +123,14 @@ final class CompressionScheduler {
 
     private func beginRound() {
         self.isRoundScheduled = false
-        self.spent = 0
-        let bodies = self.waiting
-        self.waiting = []
+        self.spentBudget = 0
+        let bodies = self.queuedBodies
+        self.queuedBodies = []
         var written: [CompressedBody] = []
         for (index, body) in bodies.enumerated() {
-            guard self.spent < Self.maxBytesPerIteration else {
+            guard self.spentBudget < Self.maxBytesPerIteration else {
                 // These bodies go first: they have waited longer than those that were added meanwhile.
-                self.waiting.insert(contentsOf: bodies[index...], at: 0)
+                self.queuedBodies.insert(contentsOf: bodies[index...], at: 0)
                 break
             }
             body.isQueued = false
@@ -138,6 +138,6 @@ final class CompressionScheduler {
         }
         // Send in one burst: compressing between sends would let the receiver sleep and need a wakeup for each.
         for body in written { body.send() }
-        if !self.waiting.isEmpty { self.scheduleRound() }
+        if !self.queuedBodies.isEmpty { self.scheduleRound() }
     }
 }

@@ -32,7 +32,7 @@ extension Listener {
             tls: tls
         )
         listener.acceptProxy = section.field("accept_proxy")?.addressRanges() ?? []
-        listener.maxConnections = section.readOptional("max_connections") { $0.integer(in: .clients) }
+        listener.maxConnections = section.readOptional("max_connections") { $0.integer(in: .concurrencyLimits) }
         listener.readClientLimits(section, of: "connections")
         listener.streams = routes
         return listener

@@ -3,8 +3,8 @@ extension Listener {
     static let limitKeys = ["max_connections", "max_requests", "rate_limit", "client_limit"]
 
     mutating func readLimits(_ section: Section) {
-        maxConnections = section.readOptional("max_connections") { $0.integer(in: .clients) }
-        maxRequests = section.readOptional("max_requests") { $0.integer(in: .clients) }
+        maxConnections = section.readOptional("max_connections") { $0.integer(in: .concurrencyLimits) }
+        maxRequests = section.readOptional("max_requests") { $0.integer(in: .concurrencyLimits) }
         rateLimit = section.readOptional("rate_limit", RateLimit.read)
         clientLimit = section.readOptional("client_limit", ClientLimit.read)
     }
@@ -16,9 +16,9 @@ extension Configuration.NodeSettings {
 
     mutating func readLimits(_ section: Section) {
         maxConnections = section.readOptional("max_connections") { field in
-            field.isKeyword("auto") ? nil : field.integer(in: .clients)
+            field.isKeyword("auto") ? nil : field.integer(in: .concurrencyLimits)
         }
-        maxRequests = section.readOptional("max_requests") { $0.integer(in: .clients) }
+        maxRequests = section.readOptional("max_requests") { $0.integer(in: .concurrencyLimits) }
         maxMemory = section.readOptional("max_memory") { field in
             field.isKeyword("auto") ? nil : field.size(in: 16 << 20...1 << 50)
         }
@@ -27,5 +27,5 @@ extension Configuration.NodeSettings {
 
 extension ClosedRange<Int> {
     /// The range of connection and request limits; the maximum exceeds any host's capacity.
-    static var clients: Self { 1...10_000_000 }
+    static var concurrencyLimits: Self { 1...10_000_000 }
 }

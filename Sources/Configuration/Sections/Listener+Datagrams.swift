@@ -7,7 +7,8 @@ extension Listener {
     /// Parses a listener with `protocol: udp`; nil if it has no usable address.
     static func readUDP(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let none =
-            ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"] + clientKeys
+            ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"]
+            + downstreamProxyKeys
             + ResponseSettings.keys + AccessSettings.names
         for key in none {
             section.field(key)?.fail("is not supported with protocol: udp; remove it")

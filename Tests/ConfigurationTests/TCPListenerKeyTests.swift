@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct RawGossipConnectionTests {
+@Suite struct TCPListenerKeyTests {
     private func listener(_ lines: String...) throws -> Listener {
         let yaml =
             Sample.pools + "  web:\n    backends: [10.0.0.2:443]\n    tls: {}\nlisteners:\n  db:\n    protocol: tcp\n"

@@ -1,8 +1,8 @@
 extension Listener {
     /// The keys for trusted proxies and the Via header.
-    static let clientKeys = ["accept_proxy", "trusted_proxies", "trusted_headers", "via"]
+    static let downstreamProxyKeys = ["accept_proxy", "trusted_proxies", "trusted_headers", "via"]
 
-    mutating func readClients(_ section: Section) {
+    mutating func readDownstreamProxies(_ section: Section) {
         acceptProxy = section.field("accept_proxy")?.addressRanges() ?? []
         via = section.readOptional("via") { $0.viaName() }
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []

@@ -5,7 +5,7 @@ import Testing
 @testable import Harness
 
 @Suite("Listeners and backends of every kind")
-struct FixedReplyServerTests {
+struct ListenerTests {
     private func yaml(listener: String = "127.0.0.1:0", backend: String) -> String {
         """
         listeners:

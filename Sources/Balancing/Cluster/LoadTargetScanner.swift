@@ -1,9 +1,9 @@
 import Base
 
-/// A table's backends in SIMD blocks of eight, in ``SharedTargets`` order, for scoring against their targets.
-struct TargetBlocks: Sendable {
+/// A table's backends in SIMD blocks of eight, in ``SharedLoadTargets`` order, for scoring against their targets.
+struct LoadTargetScanner: Sendable {
     /// The most vectors that one pick examines: among 256 backends there is one as good as the best of a thousand.
-    private static let windowMax = 32
+    private static let maxScannedBlocks = 32
 
     private struct Block: Sendable {
         let slots: BackendSlotBlock
@@ -19,20 +19,20 @@ struct TargetBlocks: Sendable {
     private let hasLimits: Bool
 
     /// Builds a table's blocks, or none if there are no cluster load targets.
-    init(slots: [BackendSlot], board: SharedTargets?) {
+    init(slots: [BackendSlot], loadTargets: SharedLoadTargets?) {
         hasLimits = slots.contains { $0.limit != .max && $0.limit != 0 }
-        let layout = board?.layout ?? TierLayout(isNear: [])
+        let layout = loadTargets?.layout ?? ZoneTierLayout(isNear: [])
         tiers = (layout.tiers.first ?? 0..<0, layout.tiers.dropFirst().first ?? 0..<0)
         blocks = (0..<layout.vectorCount).map { number in
             let indices = layout.indices[number * 8..<number * 8 + 8]
-            let connectionPools: [BackendSlot?] = indices.map { $0 >= 0 && slots[$0].limit > 0 ? slots[$0] : nil }
+            let lanes: [BackendSlot?] = indices.map { $0 >= 0 && slots[$0].limit > 0 ? slots[$0] : nil }
             let salt = SIMD2(HashMixer.mix(UInt64(2 * number)), HashMixer.mix(UInt64(2 * number + 1)))
             var block = Block(
-                slots: BackendSlotBlock(connectionPools, configured: Array(indices)),
+                slots: BackendSlotBlock(lanes, configured: Array(indices)),
                 salt: unsafeBitCast(salt, to: SIMD8<UInt16>.self)
             )
-            for connectionPool in connectionPools.indices where connectionPools[connectionPool] != nil {
-                block.bias[connectionPool] = 0
+            for lane in lanes.indices where lanes[lane] != nil {
+                block.bias[lane] = 0
             }
             return block
         }
@@ -43,45 +43,53 @@ struct TargetBlocks: Sendable {
     /// Only untried backends with a target and spare capacity count. ``TieBreaker`` derives the tie value from `(rank +
     /// U(0, 1)) / N`. Most blocks cannot win even with a draw of 0, so random numbers are drawn only for the rest. In a
     /// large tier, a pick scans a window of adjacent blocks from a random offset.
-    func least(inFar isFar: Bool, board: SharedTargetsReader, random: inout FastGenerator, tried: TriedIndices) -> Int?
+    func least(inFar isFar: Bool, loadTargets: LoadTargetsReader, random: inout FastGenerator, tried: TriedIndices)
+        -> Int?
     {
         let numbers = isFar ? tiers.far : tiers.near
-        var best = Best(bits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self))
-        if numbers.count > Self.windowMax {
+        var best = BestCandidate(
+            bits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self)
+        )
+        if numbers.count > Self.maxScannedBlocks {
             let start = numbers.lowerBound + random.below(numbers.count)
-            let end = min(start + Self.windowMax, numbers.upperBound)
-            let rest = numbers.lowerBound..<numbers.lowerBound + Self.windowMax - (end - start)
-            scan(start..<end, board: board, tried: tried, best: &best)
-            scan(rest, board: board, tried: tried, best: &best)
+            let end = min(start + Self.maxScannedBlocks, numbers.upperBound)
+            let rest = numbers.lowerBound..<numbers.lowerBound + Self.maxScannedBlocks - (end - start)
+            scan(start..<end, loadTargets: loadTargets, tried: tried, best: &best)
+            scan(rest, loadTargets: loadTargets, tried: tried, best: &best)
         }
-        if best.score == .infinity { scan(numbers, board: board, tried: tried, best: &best) }
+        if best.score == .infinity { scan(numbers, loadTargets: loadTargets, tried: tried, best: &best) }
         guard best.score < .infinity else { return nil }
-        var connectionPool = 0
-        while connectionPool < 7, best.scores[connectionPool] != best.score { connectionPool += 1 }
-        return Int(blocks[best.number].slots.indices[connectionPool])
+        var lane = 0
+        while lane < 7, best.scores[lane] != best.score { lane += 1 }
+        return Int(blocks[best.blockIndex].slots.indices[lane])
     }
 
     /// The least score so far and the block it was found in.
-    private struct Best {
+    private struct BestCandidate {
         /// The random bits that all draws of this pick are made from.
         let bits: SIMD8<UInt16>
         var score = Float.infinity
         var scores = SIMD8<Float>(repeating: .infinity)
-        var number = 0
+        var blockIndex = 0
     }
 
     @inline(__always)
-    private func scan(_ numbers: Range<Int>, board: SharedTargetsReader, tried: TriedIndices, best: inout Best) {
-        let jitter = board.jitter
+    private func scan(
+        _ numbers: Range<Int>,
+        loadTargets: LoadTargetsReader,
+        tried: TriedIndices,
+        best: inout BestCandidate
+    ) {
+        let jitter = loadTargets.tieBreakJitter
         // A local copy, which the compiler can keep in registers.
         var found = best
         blocks.withUnsafeBufferPointer { blocks in
             for number in numbers {
-                let entry = board.block(number)
-                let reciprocals = entry.reciprocals
+                let entry = loadTargets.block(number)
+                let reciprocals = entry.reciprocalTargets
                 let inFlight = blocks[number].slots.inFlight
                 let loads = Self.float(inFlight) + blocks[number].bias
-                let ties = entry.ties
+                let ties = entry.tieBreakers
                 // 0 * infinity is not a number (NaN), for which the comparison is false too.
                 guard any((loads + ties) * reciprocals .< found.score) else { continue }
                 let draws = Self.uniform(found.bits, salt: blocks[number].salt) * jitter
@@ -89,7 +97,7 @@ struct TargetBlocks: Sendable {
                 if hasLimits { scores.replace(with: .infinity, where: inFlight .>= entry.limits) }
                 if !tried.isEmpty { scores.replace(with: .infinity, where: tried.mask(blocks[number].slots.indices)) }
                 guard any(scores .< found.score) else { continue }
-                (found.score, found.scores, found.number) = (Self.least(scores), scores, number)
+                (found.score, found.scores, found.blockIndex) = (Self.least(scores), scores, number)
             }
         }
         best = found

@@ -5,7 +5,7 @@ import Testing
 
 /// Only the authenticated identity counts, never an identity header sent by the client.
 @Suite("Identities")
-struct TLSIdentityTests {
+struct IdentityHeaderTests {
     private static let access = "basic_auth: {users: {ann: \"{PLAIN}x\", bob: \"{PLAIN}x\"}, user_header: X-User}"
 
     /// Builds a GET request with a user's credentials and extra headers.

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Certificates
 
-@Suite struct YAMLKeyOrderTests {
+@Suite struct ACMEOrderMachineTests {
     private let key: SigningKey
     private var authority: MockACMEServer
 
@@ -48,7 +48,13 @@ import Testing
             account: ACMEAccountKey(key: key, url: account),
             email: "ops@a.test",
             registeredEmail: account == nil ? nil : knownEmail,
-            goal: .init(names: ["a.test"], request: [1, 2, 3], order: order, replaces: replaces, challenge: .http)
+            orderRequest: .init(
+                names: ["a.test"],
+                request: [1, 2, 3],
+                order: order,
+                replaces: replaces,
+                challenge: .http
+            )
         )
     }
 
@@ -66,7 +72,7 @@ import Testing
         var machine = ACMEOrderMachine(
             directory: MockACMEServer.directory,
             account: ACMEAccountKey(key: key),
-            goal: nil
+            orderRequest: nil
         )
         #expect(run(&machine).0 == .registered)
         #expect(authority.hasAccount)
@@ -161,12 +167,12 @@ import Testing
 
     @Test mutating func a_failed_challenge_falls_back_to_the_other_type() {
         var machine = machine()
-        machine.goal?.fallbackChallenge = .tls
+        machine.orderRequest?.fallbackChallenge = .tls
         #expect(run(&machine, hiding: [.http]).0 == .issued(MockACMEServer.certificate(1)))
-        #expect(machine.goal?.challenge == .tls)
+        #expect(machine.orderRequest?.challenge == .tls)
         #expect(authority.challengeResponses.map(\.lookupKey) == ["tls-alpn-01 a.test"])
         var other = self.machine()
-        other.goal?.fallbackChallenge = .tls
+        other.orderRequest?.fallbackChallenge = .tls
         let reason = "unauthorized: not found there"
         #expect(
             run(&other, hiding: [.http, .tls]).0 == .failed(.init(text: "http-01: \(reason); tls-alpn-01: \(reason)"))
@@ -177,22 +183,22 @@ import Testing
     @Test mutating func the_challenge_type_that_the_server_offers_is_used() {
         authority.challenges = ["http-01"]
         var machine = machine()
-        machine.goal?.challenge = .tls
-        machine.goal?.fallbackChallenge = .http
+        machine.orderRequest?.challenge = .tls
+        machine.orderRequest?.fallbackChallenge = .http
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
-        #expect(machine.goal?.challenge == .http && authority.orders.count == 1)
+        #expect(machine.orderRequest?.challenge == .http && authority.orders.count == 1)
         var other = self.machine()
-        other.goal?.challenge = .tls
+        other.orderRequest?.challenge = .tls
         #expect(run(&other).0 == .failed(.init(text: "ACME server offers no tls-alpn-01 for a.test")))
     }
 
     @Test mutating func a_profile_is_requested_if_the_server_offers_it() {
         var machine = machine()
-        machine.goal?.profile = "short"
+        machine.orderRequest?.profile = "short"
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders.map(\.profile) == ["short"])
         var other = self.machine()
-        other.goal?.profile = "long"
+        other.orderRequest?.profile = "long"
         #expect(run(&other).0 == .failed(.init(text: "ACME server has no profile long; available: short")))
     }
 
@@ -204,7 +210,7 @@ import Testing
         usual.alternates = ["https://ca.test/gone", "https://ca.test/other", "https://ca.test/third"]
         authority.fixedResponses = [("certificate/0", usual), ("other", .init(status: 200, body: other))]
         var machine = machine()
-        machine.goal?.chain = end
+        machine.orderRequest?.chain = end
         #expect(run(&machine).0 == .issued(end == "another" ? MockACMEServer.certificate(0) : other))
     }
 
@@ -239,7 +245,7 @@ import Testing
         authority.fixedResponses = [("account/7", authority.rejection("invalidContact"))]
         var machine = machine(account: "https://ca.test/account/7", knownEmail: nil)
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
-        #expect(machine.emailProblem == "invalidContact: so it is" && machine.registeredEmail == nil)
+        #expect(machine.emailRejectionReason == "invalidContact: so it is" && machine.registeredEmail == nil)
     }
 
     @Test mutating func replaces_is_sent_and_dropped_if_rejected() {

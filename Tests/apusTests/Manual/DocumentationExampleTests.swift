@@ -7,7 +7,7 @@ import Testing
 
 /// The examples of README and of the pages under `docs`.
 @Suite("Examples in the manual's pages")
-struct PageExampleTests {
+struct DocumentationExampleTests {
     /// A fenced code block or an inline command.
     struct Example: CustomTestStringConvertible, Sendable {
         var page: String

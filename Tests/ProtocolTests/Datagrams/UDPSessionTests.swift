@@ -6,7 +6,7 @@ import Testing
 @testable import Harness
 
 @Suite("UDP sessions")
-struct SessionAffinityTests {
+struct UDPSessionTests {
     private static let open = #"apus_listener_connections{listener="dns"}"#
 
     private static func ended(_ reason: String) -> String {

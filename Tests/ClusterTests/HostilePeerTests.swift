@@ -5,12 +5,12 @@ import Testing
 @testable import Cluster
 
 @Suite("Attackers", .timeLimit(.minutes(3)))
-struct SimulatedAttackerTests {
+struct HostilePeerTests {
     /// The state that only members may change.
     private func state(_ node: TestNode) async -> [String] {
         let report = await node.service.report()
         return report.members.map { "\($0.identity) \($0.state) \($0.address) \($0.metadata)" }
-            + report.overrides.map { "\($0)" } + ["\(report.rememberedSenders)"]
+            + report.overrides.map { "\($0)" } + ["\(report.trackedSenderCount)"]
     }
 
     private func packets(_ node: TestNode, _ outcome: String, _ transport: TrafficCount.Transport) async -> UInt64 {
@@ -119,7 +119,7 @@ struct SimulatedAttackerTests {
         let one = try TestNode("one", security: security, gossip: gossip)
         let seed = try await one.start()
         var streams: [RawGossipConnection] = []
-        for _ in 0..<GossipTCPServer.connectionsMax { streams.append(try await RawGossipConnection.connect(to: seed)) }
+        for _ in 0..<GossipTCPServer.maxConnections { streams.append(try await RawGossipConnection.connect(to: seed)) }
         let two = try TestNode("two", seeds: [seed], security: security)
         try await two.start()
         try await withNodes([one, two]) {
@@ -140,10 +140,10 @@ struct SimulatedAttackerTests {
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let asking = MemberIdentity(name: "asking", epoch: 5)
-        let max = GossipSettings().transferMax
-        var sealer = PacketSealer(local: asking, cluster: "test", security: .sealed(ring), transferMax: max)
+        let max = GossipSettings().maxTransfer
+        var sealer = PacketSealer(localIdentity: asking, cluster: "test", security: .sealed(ring), maxTransfer: max)
         // An authentic but meaningless request is accepted, and the connection is then closed.
-        let sealed = sealer.request([1])
+        let sealed = sealer.sealRequest([1])
         let request = try #require(sealed)
         let frame = Array(FrameBuffer.encode(request.frame, allocator: ByteBufferAllocator()).readableBytesView)
         try await withNodes([one]) {

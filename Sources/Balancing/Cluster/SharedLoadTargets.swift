@@ -7,26 +7,26 @@ import Synchronization
 /// atomics, so a reader may see a mix of two refreshes, which is harmless. Nothing allocates or blocks.
 ///
 /// This object outlives a ``PickTable`` while the pool's backends and zones are unchanged.
-package final class SharedTargets: Sendable {
-    let layout: TierLayout
+package final class SharedLoadTargets: Sendable {
+    let layout: ZoneTierLayout
     /// The reader that event loops use, valid for this object's lifetime.
-    let reader: SharedTargetsReader
-    /// A header block followed by the backend blocks, each of ``SharedTargetsBlock/size`` words.
+    let reader: LoadTargetsReader
+    /// A header block followed by the backend blocks, each of ``PackedLoadTargets/size`` words.
     nonisolated(unsafe) private let words: UnsafeMutablePointer<Atomic<UInt64>>
     private let wordCount: Int
     nonisolated(unsafe) private let positions: UnsafeMutablePointer<Int32>
 
     /// Starts without targets, so picks follow the local counts and ``PickTable/Backend/maxConnections``.
-    init(_ layout: TierLayout) {
+    init(_ layout: ZoneTierLayout) {
         self.layout = layout
-        wordCount = SharedTargetsBlock.size * (1 + layout.vectorCount)
+        wordCount = PackedLoadTargets.size * (1 + layout.vectorCount)
         // Each block occupies two cache lines.
         let memory = UnsafeMutableRawPointer.allocate(byteCount: wordCount * 8, alignment: 64)
         words = memory.bindMemory(to: Atomic<UInt64>.self, capacity: wordCount)
         for number in 0..<wordCount { (words + number).initialize(to: Atomic(0)) }
         positions = .allocate(capacity: max(1, layout.positions.count))
         for (index, position) in layout.positions.enumerated() { positions[index] = Int32(position) }
-        reader = SharedTargetsReader(words: words, positions: positions)
+        reader = LoadTargetsReader(words: words, positions: positions)
         for number in 0..<layout.vectorCount {
             reader.block(number).writeReciprocals(SIMD8(repeating: .infinity))
             reader.block(number).writeLimits(SIMD8(repeating: .max))
@@ -42,7 +42,7 @@ package final class SharedTargets: Sendable {
     package var count: Int { layout.positions.count }
 
     /// The values for one group of eight backends.
-    func block(_ number: Int) -> SharedTargetsBlock { reader.block(number) }
+    func block(_ number: Int) -> PackedLoadTargets { reader.block(number) }
 
     /// Sets whether picks follow the targets, and the number of nodes among which ties are drawn.
     func write(isCoordinated: Bool, nodeCount: Int) {
@@ -63,11 +63,11 @@ package final class SharedTargets: Sendable {
     }
 }
 
-/// An unowned view of ``SharedTargets``.
+/// An unowned view of ``SharedLoadTargets``.
 ///
 /// It holds only pointers, so picks do not touch a reference count that all event loops share. The ``PickTable`` keeps
 /// the owner alive.
-struct SharedTargetsReader: @unchecked Sendable {
+struct LoadTargetsReader: @unchecked Sendable {
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
     fileprivate let positions: UnsafeMutablePointer<Int32>
 
@@ -75,12 +75,12 @@ struct SharedTargetsReader: @unchecked Sendable {
     var isCoordinated: Bool { words.pointee.load(ordering: .relaxed) != 0 }
 
     /// The range of the random part of a tie-breaker: 1 / live nodes.
-    var jitter: Float { Float(bitPattern: UInt32(truncatingIfNeeded: words[1].load(ordering: .relaxed))) }
+    var tieBreakJitter: Float { Float(bitPattern: UInt32(truncatingIfNeeded: words[1].load(ordering: .relaxed))) }
 
     /// The values for one group of eight backends.
     @inline(__always)
-    func block(_ number: Int) -> SharedTargetsBlock {
-        SharedTargetsBlock(words: words + SharedTargetsBlock.size * (1 + number))
+    func block(_ number: Int) -> PackedLoadTargets {
+        PackedLoadTargets(words: words + PackedLoadTargets.size * (1 + number))
     }
 
     /// This node's in-flight limit for a backend.
@@ -90,29 +90,29 @@ struct SharedTargetsReader: @unchecked Sendable {
     }
 
     /// The peers' estimated in-flight count at a backend.
-    func remaining(_ index: Int) -> Float {
+    func peerInFlight(_ index: Int) -> Float {
         let position = Int(positions[index])
-        return block(position / 8).remaining(position % 8)
+        return block(position / 8).peerInFlight(position % 8)
     }
 }
 
 /// The values for eight backends, packed two per word.
 ///
-/// Valid only for the lifetime of its ``SharedTargets``.
-struct SharedTargetsBlock: @unchecked Sendable {
+/// Valid only for the lifetime of its ``SharedLoadTargets``.
+struct PackedLoadTargets: @unchecked Sendable {
     /// The block size in words: four for each of the four vectors.
     static let size = 16
 
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
 
     /// 1 / target share, or infinity for backends with no share.
-    var reciprocals: SIMD8<Float> {
+    var reciprocalTargets: SIMD8<Float> {
         @inline(__always)
         get { unsafeBitCast(load(0), to: SIMD8<Float>.self) }
     }
 
     /// This node's base tie value for each backend: ``TieBreaker/tie(_:)`` of rank / nodes.
-    var ties: SIMD8<Float> {
+    var tieBreakers: SIMD8<Float> {
         @inline(__always)
         get { unsafeBitCast(load(4), to: SIMD8<Float>.self) }
     }
@@ -124,14 +124,14 @@ struct SharedTargetsBlock: @unchecked Sendable {
     }
 
     /// The peers' estimated in-flight count at the backend in a SIMD lane.
-    func remaining(_ connectionPool: Int) -> Float {
-        unsafeBitCast(load(12), to: SIMD8<Float>.self)[connectionPool]
+    func peerInFlight(_ lane: Int) -> Float {
+        unsafeBitCast(load(12), to: SIMD8<Float>.self)[lane]
     }
 
     func writeReciprocals(_ values: SIMD8<Float>) { store(values, 0) }
-    func writeTies(_ values: SIMD8<Float>) { store(values, 4) }
+    func writeTieBreakers(_ values: SIMD8<Float>) { store(values, 4) }
     func writeLimits(_ values: SIMD8<Int32>) { store(unsafeBitCast(values, to: SIMD8<Float>.self), 8) }
-    func writeRemaining(_ values: SIMD8<Float>) { store(values, 12) }
+    func writePeerInFlight(_ values: SIMD8<Float>) { store(values, 12) }
 
     @inline(__always)
     private func load(_ first: Int) -> SIMD4<UInt64> {

@@ -5,7 +5,7 @@ extension Listener {
     /// Reads an entry of `listeners`; nil when it has no usable address.
     static func read(_ entry: NamedConfigurationValue, pools: PoolNames) -> Listener? {
         if !NameSyntax.isName(entry.name) {
-            entry.failName("a listener's name must be \(NameSyntax.nameRule)")
+            entry.failAtKey("a listener's name must be \(NameSyntax.nameRule)")
         }
         let keys =
             [
@@ -13,7 +13,7 @@ extension Listener {
                 "upgrades",
                 "sessions", "traces", "accept_from", "ban",
             ]
-            + clientKeys + limitKeys + ResponseSettings.keys + AccessSettings.names
+            + downstreamProxyKeys + limitKeys + ResponseSettings.keys + AccessSettings.names
         guard let section = Section(entry.field, keys: keys) else { return nil }
         let kind = section.readOptional("protocol") { $0.choice(of: ["http", "tcp", "udp"]) }
         if kind != "udp" { Sessions.rejectIfPresent(section) }
@@ -32,7 +32,7 @@ extension Listener {
 
     private static func readHTTP(_ entry: NamedConfigurationValue, _ section: Section, pools: PoolNames) -> Listener? {
         let access = AccessSettings(section, pools: pools)
-        let sources = entry.field.report.openListeners[entry.name] ?? []
+        let sources = entry.field.report.sourcesByListener[entry.name] ?? []
         let routes = readRoutes(section, pools: pools, access: access, acceptsDynamicRoutes: !sources.isEmpty)
         let limits = section.read("limits", default: .defaults, Limits.read)
         let timeouts = section.read("timeouts", default: .defaults, Timeouts.read)
@@ -55,7 +55,7 @@ extension Listener {
             )
         }
         listener.upgrades = section.read("upgrades", default: listener.upgrades) { $0.upgrades() }
-        listener.readClients(section)
+        listener.readDownstreamProxies(section)
         listener.readHTTP3(section)
         listener.readLimits(section)
         listener.readTraces(section.field("traces"))

@@ -4,20 +4,20 @@
 /// least 1 / 1.4 = 71 % of its weight is usable. Below that it takes 1.4 times its usable share, and the rest goes to
 /// the far tier by weight. Backends that are down, ejected, draining or at reduced weight lower the usable share. If
 /// the chosen tier is full, the other one serves.
-package struct ZonePlan: Sendable, Equatable {
+package struct ZoneTrafficSplit: Sendable, Equatable {
     /// How much of the near tier's lost weight its remaining backends make up for before the far tier helps.
     package static let overprovisioning: Float = 1.4
 
     /// Returns ``PickTable/Backend/isNear`` for each backend zone.
     ///
     /// All are near if the node's zone is nil, empty or has no backend.
-    package static func isNear(zones: [String?], own: String?) -> [Bool] {
-        guard let own, !own.isEmpty, zones.contains(own) else { return zones.map { _ in true } }
-        return zones.map { $0 == own }
+    package static func isNear(zones: [String?], localZone: String?) -> [Bool] {
+        guard let localZone, !localZone.isEmpty, zones.contains(localZone) else { return zones.map { _ in true } }
+        return zones.map { $0 == localZone }
     }
 
     /// The share of requests that are offered to the near tier first, 0 to 1.
-    package let nearShare: Float
+    package let localZoneShare: Float
 
     /// Computes the split from the current state of all backends.
     package init(_ backends: [PickTable.Backend]) {
@@ -32,6 +32,6 @@ package struct ZonePlan: Sendable, Equatable {
                 hasFar = true
             }
         }
-        nearShare = !hasFar ? 1 : total > 0 ? min(1, Self.overprovisioning * usable / total) : 0
+        localZoneShare = !hasFar ? 1 : total > 0 ? min(1, Self.overprovisioning * usable / total) : 0
     }
 }

@@ -4,7 +4,7 @@ import Testing
 
 /// The requirements that HTTP places on proxies.
 @Suite("Duties of an intermediary")
-struct HopTests {
+struct HTTPIntermediaryTests {
     @Test("Via is extended only if the listener configures a name")
     func via() async throws {
         for (listener, names) in [("", ["1.0 first"]), ("via: edge.example:80", ["1.0 first", "1.1 edge.example:80"])] {

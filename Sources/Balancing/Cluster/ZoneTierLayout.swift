@@ -2,7 +2,7 @@
 ///
 /// Each tier starts a new vector, so operations on a tier cover whole vectors. Without zones there is one tier and a
 /// backend's position is its configured index.
-struct TierLayout: Sendable, Equatable {
+struct ZoneTierLayout: Sendable, Equatable {
     /// The position of each backend, by configured index.
     let positions: [Int]
     /// The configured index at each position, or -1 for padding.
@@ -45,7 +45,7 @@ struct TierLayout: Sendable, Equatable {
     /// Converts vectors from another layout.
     ///
     /// `indices` gives each backend's index there, or nil for a new one, which gets 0.
-    func vectors(_ values: [SIMD8<Float>], of other: TierLayout, indices: [Int?]) -> [SIMD8<Float>] {
+    func vectors(_ values: [SIMD8<Float>], of other: ZoneTierLayout, indices: [Int?]) -> [SIMD8<Float>] {
         vectors(
             indices.map { place in
                 guard let place else { return 0 }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct DirectiveRuleTests {
+@Suite struct ValueRuleTests {
     @Test(
         arguments: [
             ("::", [0, 0, 0, 0, 0, 0, 0, 0]), ("::1", [0, 0, 0, 0, 0, 0, 0, 1]), ("1::", [1, 0, 0, 0, 0, 0, 0, 0]),

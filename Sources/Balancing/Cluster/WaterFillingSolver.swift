@@ -2,7 +2,7 @@
 ///
 /// A backend of weight `w` that holds `h` is a vessel of width `w` filled to `h / w`. The mass fills the lowest vessels to
 /// one level; those that stand above it get nothing.
-enum WaterLevel {
+enum WaterFillingSolver {
     /// Finds the level at which `max(0, weight * level - held)` sums to `mass`.
     ///
     /// Uses Michelot's projection (1986): compute the level for a set of vessels, remove those above it, and repeat

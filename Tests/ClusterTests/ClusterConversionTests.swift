@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 @Suite("Nodes behind address translation", .timeLimit(.minutes(3)))
-struct KubernetesTranslationTests {
+struct ClusterConversionTests {
     @Test("nodes that know only each other's NAT addresses form a stable cluster")
     func advertise() async throws {
         let directory = try TestStateDirectory()
@@ -29,7 +29,7 @@ struct KubernetesTranslationTests {
                 }
                 #expect(node.observed.value.gone.isEmpty)
                 let report = await node.service.report()
-                #expect(Set(report.members.map(\.address)) == Set(fronts.map(\.address.text)))
+                #expect(Set(report.members.map(\.address)) == Set(fronts.map(\.address.displayString)))
                 // No member ever fell back to TCP.
                 #expect(!node.observed.value.views.contains { $0.members.contains { $0.isTCPOnly } })
                 #expect(!node.observed.value.views.contains { $0.members.contains { $0.state == .dead } })

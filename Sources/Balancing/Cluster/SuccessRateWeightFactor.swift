@@ -5,11 +5,11 @@
 /// success rate squared: once to compensate, and once to penalize the failures.
 ///
 /// It is updated every 250 ms, and older outcomes decay by 10 % each time. With little traffic it stays near 1.
-package struct SuccessFactor: Sendable, Equatable {
+package struct SuccessRateWeightFactor: Sendable, Equatable {
     /// The smallest factor: enough work to notice that a backend recovers.
     package static let minimum: Float = 0.05
     /// Successes that are added to every backend's record, so that a few failures have little effect.
-    private static let prior: Float = 20
+    private static let priorSuccesses: Float = 20
     /// The weight of earlier outcomes after each tick.
     private static let decay: Float = 0.9
     /// Factors are rounded to steps, so that not every failure leads to a new table.
@@ -31,7 +31,7 @@ package struct SuccessFactor: Sendable, Equatable {
 
     /// The multiplier, from 0.05 to 1 in steps of 0.05.
     package var factor: Float {
-        let rate = (successes + Self.prior) / (successes + failures + Self.prior)
+        let rate = (successes + Self.priorSuccesses) / (successes + failures + Self.priorSuccesses)
         return max(Self.minimum, (rate * rate / Self.step).rounded() * Self.step)
     }
 }

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Resource exhaustion attacks on the parser; each must produce an error, and the suite must finish in seconds.
-@Suite struct SimulatedAttackerTests {
+@Suite struct HostileConfigurationTests {
     private static let size = Configuration.fileSizeLimit
 
     private static func repeating(_ text: String, _ end: String = "") -> String {

@@ -8,17 +8,17 @@ import Base
 ///
 /// The ranks change with each rotation, a number that all nodes share. Otherwise, in a small and lightly loaded
 /// cluster, one of two equal backends would always get most requests.
-struct MemberRanks: Sendable {
+struct TieBreakRanks: Sendable {
     private static let seed: UInt64 = 3
 
-    private let own: UInt64
-    private let others: [UInt64]
-    private let backends: [UInt64]
+    private let localNameHash: UInt64
+    private let peerNameHashes: [UInt64]
+    private let backendNameHashes: [UInt64]
 
-    init(of own: String, among others: [String], backends: [String]) {
-        self.own = XXH64.hash(own, seed: Self.seed)
-        self.others = others.map { XXH64.hash($0, seed: Self.seed) }
-        self.backends = backends.map { XXH64.hash($0, seed: Self.seed) }
+    init(of own: String, among others: [String], backendNameHashes: [String]) {
+        self.localNameHash = XXH64.hash(own, seed: Self.seed)
+        self.peerNameHashes = others.map { XXH64.hash($0, seed: Self.seed) }
+        self.backendNameHashes = backendNameHashes.map { XXH64.hash($0, seed: Self.seed) }
     }
 
     /// The duration of a rotation.
@@ -28,19 +28,19 @@ struct MemberRanks: Sendable {
     static func rotationMilliseconds(meanHoldSeconds: Float) -> UInt64 { meanHoldSeconds < 0.05 ? 100 : 2_000 }
 
     /// The number of comparisons needed to recompute the ranks.
-    var cost: Int { others.count * backends.count }
+    var comparisonCount: Int { peerNameHashes.count * backendNameHashes.count }
 
     /// This node's rank at each backend in a rotation, from 0 to the number of peers.
     func ranks(rotation: UInt64) -> [Int] {
         let shift = rotation == 0 ? 0 : HashMixer.mix(rotation)
-        return backends.map { backend in
-            let mine = HashMixer.mix(own ^ backend ^ shift)
-            return others.reduce(0) { $0 + (HashMixer.mix($1 ^ backend ^ shift) < mine ? 1 : 0) }
+        return backendNameHashes.map { backend in
+            let mine = HashMixer.mix(localNameHash ^ backend ^ shift)
+            return peerNameHashes.reduce(0) { $0 + (HashMixer.mix($1 ^ backend ^ shift) < mine ? 1 : 0) }
         }
     }
 
     /// The named node's rank at each backend in rotation 0, from 0 to the number of peers.
-    static func ranks(of own: String, among others: [String], backends: [String]) -> [Int] {
-        MemberRanks(of: own, among: others, backends: backends).ranks(rotation: 0)
+    static func ranks(of own: String, among others: [String], backendNameHashes: [String]) -> [Int] {
+        TieBreakRanks(of: own, among: others, backendNameHashes: backendNameHashes).ranks(rotation: 0)
     }
 }

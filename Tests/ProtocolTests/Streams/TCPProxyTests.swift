@@ -5,7 +5,7 @@ import Testing
 @testable import Harness
 
 @Suite("TCP proxying")
-struct RawGossipConnectionTests {
+struct TCPProxyTests {
     private let tcp = "protocol: tcp"
 
     /// Bytes whose pattern repeats at no power of two.
