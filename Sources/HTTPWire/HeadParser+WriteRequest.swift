@@ -95,13 +95,9 @@ extension HeadParser {
         _ rewrite: RequestRewrite,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        precondition(
-            target.count >= maxRewrittenRequestSize(rewrite) && bytes.count >= headLength,
-            "no room for the head"
-        )
+        precondition(target.count >= maxRewrittenRequestSize(rewrite) && bytes.count >= headLength, "buffer too small")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
-        let head = results.pointee.request
-        let summary = results.pointee.summary
+        let (head, summary) = (results.pointee.request, results.pointee.summary)
         var writer = ByteWriter(start, capacity: target.count)
         let isPeerTrusted = !rewrite.client.trustedHeaders.isEmpty
         var dropped =

@@ -112,19 +112,11 @@ package final class Node: Sendable {
         )
         self.sharedServices = SharedServices(part, parts, lists: lists)
         let own = Self.makeAdminHandlers(part, parts, discovery, observer, self.certificates, overrides: self.cluster)
-        let sources = self.sharedServices.extend(own)
-        (self.adminServer, self.metricsServer) = operators.makeServers(sources, controlGroup, logger)
-        self.healthServer = try Self.makeHealthServer(
-            configuration.health,
-            inherited,
-            readiness,
-            sources,
-            controlGroup,
-            logger
-        )
-        self.controlServers = [self.healthServer as (any Service)?, self.adminServer, self.metricsServer].compactMap {
-            $0
-        }
+        let routes = self.sharedServices.extend(own)
+        (self.adminServer, self.metricsServer) = operators.makeServers(routes, controlGroup, logger)
+        let health = try Self.makeHealthServer(configuration.health, inherited, readiness, routes, controlGroup, logger)
+        self.healthServer = health
+        self.controlServers = [health as (any Service)?, self.adminServer, self.metricsServer].compactMap(\.self)
     }
 
     private static func makeProxy(

@@ -108,11 +108,15 @@ extension ProxyServer {
         for listener in plan.kept { listener.concurrencyLimits.apply(listener.configuration) }
         await self.changeQUIC(adding: plan.quicSocketsByListener)
         let failure = await self.open(plan.added)
-        for listener in plan.removed {
+        await self.closeRemoved(plan.removed)
+        if let failure { throw IncompleteReload(reason: failure) }
+    }
+
+    private func closeRemoved(_ listeners: [OpenListener]) async {
+        for listener in listeners {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])
             await listener.close { _ = await self.heartbeat() }
         }
-        if let failure { throw IncompleteReload(reason: failure) }
     }
 
     /// Opens as many listeners as possible, since the rest of the configuration is live.

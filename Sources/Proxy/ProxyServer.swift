@@ -180,24 +180,21 @@ package final class ProxyServer: Sendable {
         seed: UInt64
     ) throws {
         (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanTable(node: nodeName))
-        (self.inheritedSockets, self.inheritedQUICSockets, self.quic) = (
-            inheritedSockets, QUICSockets.all(of: inheritedSockets), quic
-        )
+        (self.inheritedSockets, self.quic) = (inheritedSockets, quic)
+        self.inheritedQUICSockets = QUICSockets.all(of: inheritedSockets)
         (self.controlLoop, self.logger) = (controlLoop, logger)
         self.oidcSessions = OIDCSessionRegistry(keys: quic.keySource, eventLoop: controlLoop, logger: logger)
         var (random, counts) = (FastGenerator(seed: seed), LogLossCounters())
         let accessLog = AccessLog(configuration.log, counts: counts)
         self.accessLogLosses = counts
         self.accessLogs = NIOLockedValueBox(AccessLogs(current: accessLog))
-        let errorResponses = ErrorResponseWriter(nodeName: nodeName)
         // Do the throwing work first, while nothing is running that would need to be stopped.
         let keys = try stickyKeys(configuration)
         let secured = try configuration.pools.map { try BackendTLS.make(for: $0, logger: logger) }
         self.spanExporter = SpanExporter(logger: logger)
-        self.spanExporter.setCollector(
-            try Self.makeOTLPClient(of: configuration, for: nodeName, version: version, on: controlLoop)
-        )
-        let workers = try loops.makeWorkers(accessLog, errorResponses, &random)
+        let collector = try Self.makeOTLPClient(of: configuration, for: nodeName, version: version, on: controlLoop)
+        self.spanExporter.setCollector(collector)
+        let workers = try loops.makeWorkers(accessLog, ErrorResponseWriter(nodeName: nodeName), &random)
         self.workers = workers
         let supervisorFactory = PoolSupervisorFactory(
             workers: workers,

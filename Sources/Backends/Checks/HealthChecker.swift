@@ -369,8 +369,6 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.perform(self.machine.timedOut(currentCheckID: check, using: &self.random))
     }
 
-    // MARK: Backends that serve one connection at a time
-
     /// Restarts the timeout if idle connections were closed, since one of them may have blocked the backend.
     private func idleConnectionsClosed(_ wereAny: Bool, check: UInt64) {
         guard self.currentCheck == check else { return }

@@ -43,16 +43,7 @@ extension Configuration {
         .check()
         let maps = ValueMap.readAll(section.field("maps"))
         ValueMap.checkPools(section.field("maps"), maps, named: listeners.flatMap(\.listener.routes))
-        let loopChecker = ProxyLoopChecker(section, pools: pools)
-        if written?.access.tokenFile == nil {
-            loopChecker.rejectRolloutBackends(reaching: written?.addresses.map(\.endpoint) ?? [adminDefault])
-        }
-        let conditions = IdentityConditionChecker(maps)
-        for (listener, field) in listeners {
-            loopChecker.check(listener)
-            conditions.check(listener, field)
-            FileAliasChecker.check(listener, field)
-        }
+        checkRouting(section, listeners: listeners, pools: pools, maps: maps, admin: written)
         checkStickyKeys(section, pools: pools, cluster: cluster)
         Route.OIDC.check(listeners, cluster: cluster)
         let traces = section.readOptional("traces", TracingSettings.read)
@@ -84,6 +75,26 @@ extension Configuration {
             maps: maps,
             rollouts: section.readOptional("rollout", Rollouts.read)
         )
+    }
+
+    /// Reports proxy loops, and routes or backends that would bypass access control.
+    private static func checkRouting(
+        _ section: Section,
+        listeners: [(listener: Listener, field: ConfigurationValue)],
+        pools: [Pool],
+        maps: [ValueMap],
+        admin: AdminSection?
+    ) {
+        let loopChecker = ProxyLoopChecker(section, pools: pools)
+        if admin?.access.tokenFile == nil {
+            loopChecker.rejectRolloutBackends(reaching: admin?.addresses.map(\.endpoint) ?? [adminDefault])
+        }
+        let conditions = IdentityConditionChecker(maps)
+        for (listener, field) in listeners {
+            loopChecker.check(listener)
+            conditions.check(listener, field)
+            FileAliasChecker.check(listener, field)
+        }
     }
 
     private static func readPools(_ section: Section) -> [Pool] {

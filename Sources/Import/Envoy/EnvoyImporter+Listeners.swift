@@ -42,12 +42,7 @@ extension EnvoyImporter {
                     listener.kind = .tcp
                     comments += reportDirectives(config, "tcp_proxy")
                     listener.settings["timeouts.idle"] = config["idle_timeout"]?.duration ?? "1h"
-                    let shares = config["weighted_clusters", "clusters"]?.elements ?? []
-                    if shares.count > 1 {
-                        let advice = "Apus sends all connections to the first cluster"
-                        remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
-                    }
-                    if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
+                    if let clusters = tcpCluster(of: config) {
                         let when = ConditionExpression.all([Self.hostnameCondition(names, .serverName), others])
                             .simplified
                         // TCP routes cannot match on a client certificate.
@@ -76,6 +71,16 @@ extension EnvoyImporter {
         let info = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
         listener.routes = RouteAssembler(listenerInfo: info, kind: listener.kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
+    }
+
+    /// The cluster that a `tcp_proxy` filter sends connections to.
+    private func tcpCluster(of config: YAMLDocument) -> String? {
+        let shares = config["weighted_clusters", "clusters"]?.elements ?? []
+        if shares.count > 1 {
+            let advice = "Apus sends all connections to the first cluster"
+            remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
+        }
+        return config["cluster"]?.text ?? shares.first?["name"]?.text
     }
 
     private static func expectsProxyHeader(_ listener: YAMLDocument, _ chains: [YAMLDocument]) -> Bool {

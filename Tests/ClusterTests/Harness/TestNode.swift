@@ -94,9 +94,7 @@ final class TestNode: Sendable {
         settings.gossip = gossip
         settings.lookup = lookup
         var hooks = ClusterHooks()
-        let observed = self.observed
-        let load = self.load
-        let healthReports = self.healthReports
+        let (observed, load, healthReports) = (self.observed, self.load, self.healthReports)
         hooks.onViewChanged = { view in observed.change { $0.views.append(view) } }
         hooks.onLoad = { member, report, _ in observed.change { $0.loads[member, default: []].append(report) } }
         hooks.onHealthReports = { member, healthReports in
