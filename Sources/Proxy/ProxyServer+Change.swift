@@ -23,7 +23,7 @@ extension ProxyServer {
                 for (supervisor, pool) in changed { self.cluster.change(supervisor, to: pool.backends) }
             }
         }.get()
-        // The lists are already queued on each event loop, so all have them once the heartbeat returns.
+        // The backend list updates are queued on each event loop, so they have been applied once the heartbeat returns.
         _ = await self.heartbeat()
     }
 }

@@ -24,8 +24,8 @@ package enum ReloadCause: Sendable {
     ///
     /// The cost depends on how many pools and route groups differ.
     ///
-    /// One object's health checks must not delay the others, so requests with no alternative go to unchecked backends
-    /// and wait until those accept connections.
+    /// The reload does not wait for health checks, which would delay unrelated changes. Requests with no alternative go
+    /// to unchecked backends and wait until those accept connections.
     case source
 }
 
@@ -158,7 +158,7 @@ extension ProxyServer {
         /// Listeners whose sockets were opened for this configuration.
         var added: [BoundListener] = []
         var removed: [OpenListener] = []
-        /// The sockets of listeners that stay open and get HTTP/3, by their new names.
+        /// The new HTTP/3 sockets of existing listeners, keyed by each listener's new name.
         var quicSocketsByListener: [String: [QUICSockets]] = [:]
     }
 

@@ -52,11 +52,11 @@ package final class ProxyServer: Sendable {
     ///
     /// It is random because node names may repeat across clusters.
     let cdnLoopID = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"
-    /// The limit on all requests; nil for none.
+    /// The node-wide limit on concurrent requests, or nil if there is none.
     let requestCounter: SlotCounter?
     /// The limit on all client connections.
     let connectionCounter: SlotCounter
-    /// The inputs of the connection limit.
+    /// The node's adaptive connection limit and the memory limit that it depends on.
     let capacity: NIOLockedValueBox<Capacity>
     let stickyKeys: StickyKeyLoader
     let accessLogs: NIOLockedValueBox<AccessLogs>
@@ -71,7 +71,7 @@ package final class ProxyServer: Sendable {
     struct State {
         private(set) var configuration: Configuration
         private var cachedListenerReports: [ListenerReport]?
-        /// One per pool, in configuration order.
+        /// The pool supervisors, in configuration order.
         private(set) var supervisors: [PoolSupervisor]
         private var cachedReadinessPools: [SharedPool]?
         private(set) var poolIndices: [String: Int]

@@ -6,7 +6,9 @@ final class AuthFile<Content: Sendable>: WatchedFiles {
     /// The parsed content of one version of the file.
     struct Snapshot: Sendable {
         var content: Content
-        /// A different number each time the file is read.
+        /// Identifies this version of the file in auth cache keys.
+        ///
+        /// It changes each time the file is read.
         var generation: UInt64
     }
 

@@ -28,7 +28,7 @@ final class AuthResultCache: Sendable {
         var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.maxPendingPerClient)
         var files: [WeakFile] = []
         var remoteKeyReferences: [WeakRemoteJWKS] = []
-        /// Fetches keys from URLs; nil until it is first needed.
+        /// The HTTP client that fetches JWT signing keys from JWKS URLs, or nil until it is first needed.
         var client: HTTPClient?
     }
 
@@ -114,7 +114,8 @@ final class AuthResultCache: Sendable {
 
     private func verifyNext(now: UInt64) {
         guard let credential = self.state.withLockedValue({ $0.queue.next() }) else { return }
-        // A lower priority, so that event loops go first; on Linux it is set for this thread alone.
+        // Lower this thread's priority so that password hashing does not delay the event loops. On Linux the priority
+        // is per thread.
         setpriority(CInt(PRIO_PROCESS.rawValue), 0, 10)
         let (result, lifetime) = credential.verify()
         for completion in self.store(result, of: credential, until: now &+ lifetime) { completion(result) }
@@ -170,7 +171,7 @@ final class AuthResultCache: Sendable {
         return keys
     }
 
-    /// The remote key sets still in use.
+    /// The remote JWKS instances that a route still references.
     var remoteKeySets: [RemoteJWKS] {
         self.state.withLockedValue { state in
             state.remoteKeyReferences.removeAll { $0.keys == nil }
@@ -178,7 +179,9 @@ final class AuthResultCache: Sendable {
         }
     }
 
-    /// The client that fetches keys; the first call creates it, which blocks.
+    /// Returns the HTTP client for JWKS URLs.
+    ///
+    /// The first call creates the client and blocks the thread.
     func httpClient(on eventLoop: any EventLoop) throws -> HTTPClient {
         if let client = self.state.withLockedValue({ $0.client }) { return client }
         let client = try HTTPClient(eventLoop: eventLoop)

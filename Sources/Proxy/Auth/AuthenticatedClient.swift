@@ -41,7 +41,8 @@ struct AuthenticatedClient: Sendable {
 struct RequestIdentity {
     /// The OIDC cookies removed from the request head.
     var cookies = OIDCCookies()
-    /// The identity headers, if the request's host or its authentication adds to those of the listener.
+    /// The identity headers for this request, or nil if neither its host nor its authentication adds any to the
+    /// listener's.
     var headers: IdentityHeaders?
     /// The authenticated user name, or empty.
     var user = ""

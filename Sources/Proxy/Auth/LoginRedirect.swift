@@ -6,12 +6,12 @@ import Routing
 
 /// Auth services that are recognized by their endpoint path.
 enum KnownAuthService {
-    /// Reads `X-Original-URL`, as nginx can send it.
+    /// A service that reads the original request from `X-Original-URL`, the nginx convention.
     case nginxStyle
-    /// Reads `X-Forwarded-Uri`, as Traefik and Caddy send it.
+    /// A service that reads the original request from `X-Forwarded-Uri`, the Traefik and Caddy convention.
     case traefikStyle
 
-    /// Nil for a service that is not known.
+    /// Recognizes an auth service by its endpoint path, or returns nil if the path is unknown.
     init?(_ service: Route.ForwardAuth) {
         let path = service.path.prefix { $0 != "?" }
         func ends(_ endings: String...) -> Bool { endings.contains { path.hasSuffix($0) } }

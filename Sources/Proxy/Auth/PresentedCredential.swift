@@ -11,7 +11,7 @@ struct PresentedCredential: Sendable {
     enum VerificationResult: Sendable {
         /// The credential is valid.
         ///
-        /// The identity is nil if the credential's `client` already has it.
+        /// The payload is the verified identity, or nil to use ``PresentedCredential/client``.
         case valid(AuthenticatedClient?)
         /// The credential is invalid for the given reason.
         case invalid(String)
@@ -125,7 +125,7 @@ struct JWTAuthenticator: Authenticator {
     private let rulesDigest: [UInt8]
     private let authorizationHeader = RequestHeaderLookup("authorization")
 
-    /// Loads the keys through the cache, and throws if the key file is invalid.
+    /// Loads the JWT signing keys through `authCache`, and throws if the key file is invalid.
     init(_ tokens: Route.JWTAuth, authCache: AuthResultCache, beside oidc: Route.OIDC? = nil) throws {
         (self.authCache, self.oidc) = (authCache, oidc)
         switch tokens.keys {

@@ -30,10 +30,10 @@ extension ProxyServer {
     private static func logChange(_ change: FileChange, _ logger: Logger) {
         switch change {
         case .none: break
-        case .reloaded: logger.notice("auth users or keys reloaded")
+        case .reloaded: logger.notice("reloaded password file or JWT signing keys")
         case .rejected(let reason):
             logger.error(
-                "failed to reload auth users or keys; keeping the previous ones",
+                "failed to reload password file or JWT signing keys; keeping the previous ones",
                 metadata: ["reason": "\(reason)"]
             )
         }

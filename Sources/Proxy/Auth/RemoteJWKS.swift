@@ -10,7 +10,7 @@ import NIOConcurrencyHelpers
 final class RemoteJWKS: Sendable {
     private struct State {
         var current: AuthFile<JWKSet>.Snapshot?
-        /// The `ETag` of the current keys.
+        /// The `ETag` of the most recently fetched JWKS.
         var etag: String?
         var lastFetch: ContinuousClock.Instant?
         /// Whether the last fetch failed or a token named an unknown key.
@@ -32,13 +32,13 @@ final class RemoteJWKS: Sendable {
         self.parsedURL = parsedURL
     }
 
-    /// The keys; nil until they have been fetched once.
+    /// The current JWT signing keys, or nil until the first successful fetch.
     var current: AuthFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.current } }
 
     /// Schedules an early refresh because a token named an unknown key.
     func scheduleEarlyRefresh() { self.state.withLockedValue { $0.needsEarlyRefresh = true } }
 
-    /// Fetches the keys if a refresh is due.
+    /// Fetches the JWKS if a refresh is due.
     func refresh(by client: HTTPClient) async -> FileChange {
         let (isDue, etag) = self.state.withLockedValue { state -> (Bool, String?) in
             let now = ContinuousClock.now

@@ -21,7 +21,7 @@ final class RouteAccessPolicy: Sendable {
         }
     }
 
-    /// Nil if the route needs no authentication.
+    /// The route's authentication method, or nil if it requires no authentication.
     let authMethod: AuthMethod?
     /// The names of the identity headers sent to backends.
     let identityHeaderNames: HeaderNameSet

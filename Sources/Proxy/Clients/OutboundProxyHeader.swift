@@ -7,7 +7,7 @@ import NIOCore
 struct OutboundProxyHeader {
     /// The client's source and destination addresses, or nil if unknown.
     let addressPair: ProxyProtocolHeader.AddressPair?
-    /// The header until it is sent.
+    /// The serialized PROXY header, or nil once it has been sent.
     private var header: ByteBuffer?
 
     init(addressPair: ProxyProtocolHeader.AddressPair?, version: ProxyProtocolHeader.Version) {
@@ -28,10 +28,10 @@ struct PerClientUpstreams {
     /// Backend connections pinned by NTLM or similar authentication, if any.
     var pinnedConnections: PinnedConnections?
 
-    /// Notes that a pool may keep connections for a client.
+    /// Records that a pool may hold keep-alive connections dedicated to a client.
     ///
-    /// A proxy sends requests of many clients over one connection. Beyond the limit the oldest entry is dropped, and the
-    /// connections kept for it are closed.
+    /// A downstream proxy can carry many clients on one connection. Above `maxEntries`, the oldest client's backend
+    /// connections are closed.
     mutating func register(_ addressPair: ProxyProtocolHeader.AddressPair, at pool: LoopPool) {
         if self.entries.contains(where: { $0.pool === pool && $0.route == addressPair }) { return }
         if self.entries.count >= Self.maxEntries {
@@ -41,7 +41,7 @@ struct PerClientUpstreams {
         self.entries.append((pool, addressPair))
     }
 
-    /// The client connection has ended: closes the backend connections that were kept for its clients.
+    /// Closes the dedicated backend connections when the downstream connection ends.
     mutating func closeAll() {
         let entries = self.entries
         self.entries = []

@@ -25,7 +25,7 @@ final class PinnedConnections {
         upstream.pool.hasDedicatedConnections = true
     }
 
-    /// Forgets a connection that has ended.
+    /// Removes a closed backend connection from the pinned connections.
     func remove(_ upstream: UpstreamHandler) { self.connections.removeAll { $0 === upstream } }
 
     /// Closes the idle connections now, and the busy ones when they finish.

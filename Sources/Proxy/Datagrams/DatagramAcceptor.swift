@@ -67,7 +67,7 @@ final class DatagramAcceptor: ConnectionAcceptor {
         return sockets
     }
 
-    /// Always false: only this node itself closes a datagram socket.
+    /// Always false, because only this process can close its UDP socket.
     var isBroken: Bool { false }
 
     func close(settle: () async -> Void) async {

@@ -59,10 +59,10 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         _ = datagrams.loop.watch(socket, for: self, isShared: isInherited)
     }
 
-    /// The settings of the last reload.
+    /// The UDP session settings from the current configuration.
     var settings: UDPSessionSettings { self.listener.settings.udpSessionSettings ?? self.initialSettings }
 
-    /// The pool of a client's new sessions, as of the last reload; nil when no route matches.
+    /// Returns the pool for a client's new UDP sessions, or nil if no route matches the client.
     func pool(for client: RawSocketAddress) -> LoopPool? {
         self.settings.poolIndex(for: client).map { self.listener.pools[$0] }
     }
@@ -131,7 +131,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         guard self.sessions.count >= max(1, self.settings.maxSessions / self.worker.loopCount) else { return true }
         guard let oldest = self.unverifiedSessions.first else { return false }
         oldest.end(.evicted, now: now)
-        // A listener that is closing ends with its last session.
+        // Evicting the last session of a draining listener closes the listener.
         return !self.isClosed
     }
 
@@ -205,7 +205,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
             self.close(now: now)
             return
         }
-        // No other socket gets the datagrams that the kernel has queued here already, or has woken this loop for.
+        // Empty the receive queue, because the kernel does not redeliver these datagrams to another socket.
         var calls = 0
         while calls < Self.maxFinalReads, self.receive(now: now) { calls += 1 }
         self.isDraining = true

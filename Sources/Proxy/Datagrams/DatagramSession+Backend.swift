@@ -101,7 +101,7 @@ extension DatagramSession {
         self.triedBackends = TriedBackends()
     }
 
-    /// Whether the address has left DNS and is either silent or past its grace period.
+    /// Whether the backend address was removed from DNS and has either stopped responding or outlived its grace period.
     private func isAddressStale(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
         guard self.addressExpiry < .max, isSilent || now >= self.addressExpiry, let address = self.address else {
             return false
@@ -165,11 +165,12 @@ extension DatagramSession {
                 return
             } catch {
                 shared.recordConnectFailure(at: address)
-                // EADDRNOTAVAIL only says that this host has no address of that family; an error of the other family tells more.
+                // Prefer any other error to EADDRNOTAVAIL, which only means that this host lacks an address of that IP
+                // family.
                 if failure == nil || failure?.errno == EADDRNOTAVAIL { failure = error }
             }
         }
-        // A name that is not resolved yet has no address.
+        // No address was tried if the backend's host name has not been resolved yet.
         throw failure ?? DatagramSocket.Failure(errno: EDESTADDRREQ)
     }
 
@@ -185,7 +186,9 @@ extension DatagramSession {
         self.address = address
     }
 
-    /// The key for hash algorithms: the client's address, whatever the pool's `hash_key` is, since a datagram has nothing else.
+    /// The key for hash-based load balancing.
+    ///
+    /// UDP always hashes the client's address and ignores the pool's `hash_key`.
     private var hashKey: UInt64 {
         if case .none = self.pool.settings.hashKey { 0 } else { HashKeySource.clientKey(self.path.client.address) }
     }

@@ -22,7 +22,7 @@ final class DatagramSession: SocketSource {
     var backend: LoopBackend?
     /// The socket connected to the backend, or -1 if there is none.
     var backendSocket: CInt = -1
-    /// The address that the socket is connected to; nil before the first.
+    /// The backend address that the socket is connected to, or nil before the first connect.
     var address: SocketAddress?
     /// The number of backend addresses that have failed since the last response.
     var failedAddressCount = 0
@@ -51,7 +51,9 @@ final class DatagramSession: SocketSource {
     unowned(unsafe) var previousUnverified: DatagramSession?
     unowned(unsafe) var nextUnverified: DatagramSession?
 
-    /// A session without a backend; the first datagram picks one.
+    /// Creates a UDP session.
+    ///
+    /// Its backend is selected when the first datagram is forwarded.
     init(_ path: DatagramPath, pool: LoopPool, listener: DatagramListener, now: UInt64) {
         self.path = path
         self.listener = listener
@@ -125,12 +127,14 @@ final class DatagramSession: SocketSource {
         self.end(.answered, now: now)
     }
 
-    /// The idle timeout has passed.
+    /// Handles the expiry of the session's idle timeout.
     override func deadlineReached(now: UInt64) {
         self.end((self.progress.outstandingResponses ?? 0) > 0 ? .unanswered : .idle, now: now)
     }
 
-    /// Ends the session at its backend and its listener; further calls do nothing.
+    /// Releases the backend and removes the session from its listener.
+    ///
+    /// Later calls have no effect.
     func end(_ end: UDPSessionEndReason, now: UInt64) {
         guard !self.isEnded else { return }
         self.isEnded = true

@@ -44,7 +44,7 @@ final class LoopDatagrams {
         return begun
     }
 
-    /// Forgets a listener that is closed.
+    /// Removes a closed UDP listener from this event loop.
     func remove(_ listener: DatagramListener) {
         self.loop.retainForIteration(listener)
         self.listeners.removeAll { $0 === listener }

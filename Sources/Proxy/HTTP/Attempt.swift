@@ -14,7 +14,7 @@ struct Attempt: ~Copyable {
     var needsFlush = false
     /// Buffered response bytes that form an incomplete head or line.
     var unparsedBytes: ByteBuffer?
-    /// How far an incomplete head was scanned.
+    /// The position at which parsing of an incomplete response head resumes.
     var headScanProgress = HeadScanProgress()
 
     init(_ lease: consuming Lease) { self.lease = lease }

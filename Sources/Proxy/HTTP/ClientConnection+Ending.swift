@@ -16,7 +16,7 @@ extension ClientConnection {
         if let bytes = self.input.bytes.take(), self.lingeringInput != nil { self.discard(bytes) }
         self.setDeadline(.closing, now: now, after: self.listener.settings.idleTimeout)
         if self.stream == nil, linger || self.tls != nil, !self.input.isClosed {
-            // A TLS client always sends more: its own close_notify alert.
+            // Only half-close, because a TLS client still sends its close_notify alert.
             self.endOutput()
         } else {
             self.connection?.closeWhenSent()

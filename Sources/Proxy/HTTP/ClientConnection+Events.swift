@@ -46,7 +46,7 @@ extension ClientConnection: ConnectionDelegate {
     func becameWritable() { self.writabilityChanged(true) }
 
     func outputBroke() {
-        // The response cannot be delivered.
+        // Writing to the client failed, so the response cannot be delivered.
         self.closeNow()
     }
 
@@ -105,8 +105,8 @@ extension ClientConnection: ConnectionDelegate {
     /// Shuts down the write side after pending writes.
     func endOutput() { self.connection?.endOutput() }
 
-    /// Closes the connection now, whatever is still queued.
+    /// Closes the connection without waiting for queued writes.
     ///
-    /// `isOrderly`: Whether TLS's close_notify is sent, which tells the client that nothing is missing.
+    /// If `isOrderly`, a TLS close_notify alert is sent first.
     func closeNow(isOrderly: Bool = true) { self.connection?.close(isOrderly: isOrderly) }
 }

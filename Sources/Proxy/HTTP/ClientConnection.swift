@@ -37,7 +37,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     struct Input {
         /// Unprocessed bytes: an incomplete head, a body that has no backend yet, or pipelined requests.
         var bytes: ByteBuffer?
-        /// How far an incomplete head was scanned.
+        /// The position at which parsing of an incomplete request head resumes.
         var headScanProgress = HeadScanProgress()
         /// Whether processing is blocked on something other than more input, such as a backend connection.
         var isStalled = false
@@ -57,7 +57,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     let worker: Worker
     let listener: LoopListener
-    /// Nil for plaintext connections and for streams.
+    /// The connection's TLS state, or nil for plaintext connections and HTTP/2 or HTTP/3 streams.
     let tls: ClientTLS?
     /// The HTTP/2 or HTTP/3 stream, or nil for an HTTP/1 connection.
     let stream: DownstreamStream?
@@ -138,7 +138,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         if self.input.bytes == nil {
             self.input.bytes = bytes
         } else {
-            // Without this the buffer would grow with all that the connection ever sent.
+            // Compact the input buffer, or it would grow with every byte received on the connection.
             self.input.bytes?.discardReadBytes()
             self.input.bytes?.writeBuffer(&bytes)
         }
@@ -283,7 +283,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
             if let exchange = self.exchange {
                 exchange.clientHalfClosed(now: self.worker.now)
             } else if !self.input.isStalled {
-                // Whatever is left is a part of a head that will never be complete.
+                // Any remaining input is a truncated request head.
                 self.closeWhenWritten(linger: false, now: self.worker.now)
             }
         }
@@ -291,7 +291,9 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     // MARK: Flow control
 
-    /// Whether more can be read from the client: at most one read is buffered.
+    /// Whether to read more from the client.
+    ///
+    /// Back-pressure limits buffered input to one read.
     private var acceptsInput: Bool {
         if self.closeState != .notClosing { return true }
         if self.input.isStalled { return false }
@@ -330,7 +332,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     /// Sets the connection's only deadline.
     func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
-        // Nothing would remove a closed connection from the timer wheel again.
+        // Do not schedule a closed connection, or it would leak in the timer wheel.
         guard !self.isDisconnected else { return }
         self.deadlinePurpose = deadlinePurpose
         self.worker.timers.set(self, now: now, after: nanoseconds)

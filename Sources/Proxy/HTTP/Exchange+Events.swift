@@ -43,7 +43,7 @@ extension Exchange {
         self.perform(Failover.connectionClosed(self, upstream, error: error, now: now), now: now)
     }
 
-    /// Sends what was queued for the backend.
+    /// Flushes pending writes to the backend connection.
     func flushBackend() {
         guard self.attempt?.needsFlush == true else { return }
         self.attempt?.needsFlush = false
@@ -80,7 +80,7 @@ extension Exchange {
     func processInput() -> Bool {
         switch self.stateMachine.request {
         case .receivingBody:
-            // Read only the purpose: a second reference to the buffered body would trigger copy-on-write.
+            // Read only the suspension's kind: a second reference to the buffered body would trigger copy-on-write.
             let purpose = self.extras?.suspension?.purpose
             switch purpose {
             case .route: return BodyRouting.inspectBody(of: self)
@@ -115,7 +115,9 @@ extension Exchange {
         return false
     }
 
-    /// Whether more can be read from the client: at most one read is buffered.
+    /// Whether to read more from the client.
+    ///
+    /// Back-pressure limits buffered input to one read.
     var acceptsInput: Bool {
         switch self.stateMachine.request {
         case .idle, .complete:
@@ -154,7 +156,7 @@ extension Exchange {
     }
 
     func clientDisconnected(now: UInt64) {
-        // True only for a tunnel in which both sides have finished.
+        // The response can already be complete here only in a tunnel that both sides have half-closed.
         let isOver = self.stateMachine.response == .complete
         if isOver { Tunnel.closeBackend(of: self, now: now) }
         self.cancel(isOver ? nil : .clientGone, now: now)
@@ -167,7 +169,7 @@ extension Exchange {
         if let pool = self.pool { self.setDeadline(pool, now: now) }
     }
 
-    /// Sets the deadline using a pool that the caller already has.
+    /// Sets the timeout for the exchange's next step from the given pool's settings.
     func setDeadline(_ pool: LoopPool, now: UInt64) {
         self.connection.setDeadline(.exchange, now: now, after: ExchangeDeadline.timeout(of: self, pool))
     }

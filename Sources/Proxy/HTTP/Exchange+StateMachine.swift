@@ -78,13 +78,13 @@ struct ExchangeStateMachine {
     enum ResponseHeadAction: Equatable {
         /// Forward an interim (1xx) head; another head follows.
         case forwardInterim
-        /// Leave out an interim head that the client would not understand.
+        /// Drop a 1xx response head that the client would not understand.
         case dropInterim
         /// Forward the final head, with `Connection: close` if `close` is true.
         case forward(close: Bool)
         /// Forward the head and open the tunnel, if the backend switched to the requested protocol.
         case upgrade
-        /// The backend broke the protocol.
+        /// The backend's response violates the HTTP protocol.
         case invalid
     }
 
@@ -96,9 +96,9 @@ struct ExchangeStateMachine {
 
         /// The action for the client connection.
         enum Downstream: Equatable {
-            /// Keep it open for the next request.
+            /// Keep the client connection open for the next request.
             case keep
-            /// Close it after pending writes.
+            /// Close the client connection after pending writes.
             case close
             /// Use a lingering close, because unread client data would cause a reset that destroys the response (RFC
             /// 9112 section 9.6).
@@ -116,11 +116,13 @@ struct ExchangeStateMachine {
     private(set) var isReplayable = true
     /// Whether the connection ends after this response.
     private(set) var closeAfterResponse = false
-    /// The retry rules in effect.
+    /// The retry rules of the request's pool or route.
     private(set) var retryRules = RetryRules()
     /// Whether the request is idempotent, or the retry rules treat it as such.
     private(set) var isTreatedAsIdempotent = false
-    /// Whether the exchange is, or was at its end, a tunnel.
+    /// Whether the exchange was upgraded to a tunnel.
+    ///
+    /// It stays true after the tunnel ends.
     private(set) var isTunnel = false
     private var requestsUpgrade = false
     private var isHTTP10 = false
@@ -182,7 +184,9 @@ struct ExchangeStateMachine {
         self.attemptCount += 1
     }
 
-    /// A connection is leased; `reused` when it served an exchange before.
+    /// Records that the exchange has a backend connection.
+    ///
+    /// `reused` is true for a pooled keep-alive connection.
     mutating func attached(reused: Bool) {
         if self.upstream != .connecting { self.attemptCount += 1 }
         self.upstream = .attached(reused: reused)
@@ -340,7 +344,7 @@ struct ExchangeStateMachine {
         return EndAction(keepUpstream: keepUpstream, downstream: downstream)
     }
 
-    /// The exchange ends without (the rest of) a response.
+    /// Records that the exchange ended before its response was complete.
     mutating func aborted() {
         self.request = .idle
         self.upstream = .none

@@ -25,7 +25,7 @@ final class Exchange {
     unowned(unsafe) private(set) var connection: ClientConnection
     var stateMachine = ExchangeStateMachine()
 
-    // The request.
+    // Request state.
     var method = HTTPWire.Method.other
     private(set) var isHTTP10 = false
     /// The HTTP/3 port to advertise in `Alt-Svc`, or 0 for none.
@@ -41,9 +41,9 @@ final class Exchange {
     /// Rarely needed state, allocated on demand.
     var extras: ExchangeExtras?
 
-    // The backend.
+    // Backend state.
     var pool: LoopPool?
-    /// The backend that was tried last; nil before the first.
+    /// The most recently tried backend, or nil before the first attempt.
     var backend: LoopBackend?
     /// The current attempt, if any.
     var attempt: Attempt?
@@ -54,7 +54,7 @@ final class Exchange {
     /// The request's sticky session; nil in pools without sticky cookies.
     var stickySession: SessionAffinity?
 
-    // The response.
+    // Response state.
     var responseBody = BodyReader(RequestFraming.none)
     /// Whether closing the client connection marks the end of the response body.
     var isCloseDelimited = false
@@ -63,7 +63,7 @@ final class Exchange {
     var record = ExchangeRecord()
     var requestLine = RequestLine()
     var logLine: ByteBuffer?
-    /// Nil if the request is not traced.
+    /// The request's tracing span, or nil if the request is not traced.
     var span: SpanRecord?
 
     var queueLinks = QueueLinks()
@@ -294,7 +294,7 @@ final class Exchange {
         let connection = self.connection
         if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
         self.pickBackend(from: pool, now: now)
-        // The exchange may be over by now.
+        // Picking a backend may have ended this exchange, so check before mirroring.
         if connection.exchange === self, self.extras != nil { Mirroring.send(self, now: now) }
     }
 
@@ -355,7 +355,7 @@ final class Exchange {
             self.finish(nil, isClean: isClean, now: now)
         case .inProgress:
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
-            // A trickling head does not extend the response timeout.
+            // A partial response head does not extend the response timeout.
             if self.stateMachine.response != .pending { self.setDeadline(now: now) }
             if self.stateMachine.request == .tunnel, self.connection.input.isStalled || self.connection.input.isClosed {
                 self.connection.processStalledInput()

@@ -37,14 +37,14 @@ final class ExchangeExtras {
     var downloadRate: MinimumRateTracker?
     /// The first attempt of a hedged request (``Hedge``).
     var earlierAttempt: Attempt?
-    /// Whether two backends have the request.
+    /// Whether the request is in flight at two backends because of hedging.
     var isHedged: Bool { self.earlierAttempt != nil }
     /// Set while the exchange waits for a backend to recover, including its repeated picks.
     var recoveryWait: Exchange.RecoveryWait?
     /// Why earlier attempts failed before the request was queued.
     var priorFailure: LocalResponseReason?
     var concurrencySlots = RequestSlots()
-    /// The client as identified by each `ban` rule.
+    /// The client's key for each `ban` rule that may count this request.
     var banCandidates: [BanCandidate] = []
     /// Whether the request had an invalid password or token.
     var hasFailedLogin = false

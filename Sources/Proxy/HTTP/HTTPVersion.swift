@@ -15,7 +15,7 @@ enum HTTPVersion: Int, CaseIterable {
         }
     }
 
-    /// The number used in traces and metrics.
+    /// The version number as it appears in traces and metrics.
     var number: StaticString {
         switch self {
         case .http10: "1.0"

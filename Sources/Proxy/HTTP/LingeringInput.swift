@@ -14,7 +14,7 @@ final class LingeringInput {
 
     /// The rest of the request's body.
     private var body: BodyReader
-    /// An incomplete line between two chunks.
+    /// An incomplete framing line of a chunked request body.
     private var partialLine = ByteBuffer()
     private var uploadRate: MinimumRateTracker?
     private let bodyTimeout: UInt64

@@ -27,7 +27,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     /// Set while a stream reset is queued behind data that the client has not read.
     private var stallDeadline: HTTP2StallDeadline?
 
-    /// Takes over from the ``ClientConnection`` that the connection began with.
+    /// Creates the HTTP/2 connection that replaces the initial HTTP/1 ``ClientConnection``.
     init(_ first: ClientConnection) {
         self.peer = StreamPeer(
             .http2,
@@ -121,7 +121,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     }
 
     private func setDeadline(_ nanoseconds: UInt64) {
-        // Nothing would remove a closed connection from the timer wheel again.
+        // Do not schedule a closed connection, or it would leak in the timer wheel.
         guard self.transport != nil else { return }
         self.worker.timers.set(self, now: self.worker.now, after: nanoseconds)
     }

@@ -109,7 +109,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
 /// Scratch memory shared by the HTTP/2 connections of one event loop.
 final class HTTP2SharedBuffers {
     let headerBufferPool = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
-    /// Nil while it is in use.
+    /// The reusable output buffer, or nil while a connection is using it.
     private var buffer: ByteBuffer?
 
     /// Returns an empty buffer of at least `size` bytes, reusing the previous one if it was fully sent.

@@ -29,7 +29,7 @@ final class HTTP2ConnectionPool {
         return true
     }
 
-    /// Connects to one backend address for the waiting owners.
+    /// Connects to one backend address on behalf of the pending stream requests.
     ///
     /// Returns false if TLS setup fails.
     func connect(_ failover: AddressFailover, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {

@@ -15,7 +15,7 @@ struct HTTP2PingMonitor {
     private static let maxPingBurst = 2
     private static let minPingInterval: UInt64 = 330_000_000_000
 
-    /// Checks since the backend last sent anything.
+    /// The number of liveness checks since data was last received from the backend.
     private var checksSinceLastData = 0
     /// The PINGs sent since the backend last sent anything other than a PING ACK.
     private var pingCount = 0

@@ -15,7 +15,7 @@ final class HTTP2StallDeadline: TimedObject {
         self.connection = connection
     }
 
-    /// Gives the client more time if it has read anything since this was last called; else closes its connection.
+    /// Extends the deadline if the client has read any data since the last call, and otherwise closes the connection.
     func extend(now: UInt64) {
         let connection = self.connection
         let untaken = connection.unsentBytes

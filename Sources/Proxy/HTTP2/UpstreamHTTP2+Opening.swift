@@ -64,7 +64,7 @@ extension UpstreamHTTP2 {
         }
     }
 
-    /// Gives the whole connection to the first waiting owner.
+    /// Gives the whole connection to the first pending stream requester.
     ///
     /// The others open their own HTTP/1.1 connections.
     private func fallBackToHTTP1() {

@@ -25,7 +25,7 @@ struct UpstreamHTTP2StateMachine {
     }
 
     private(set) var state = State.connecting
-    /// Exchanges that have a stream or wait for one.
+    /// The number of open streams plus pending stream requests.
     private(set) var streamCount = 0
     /// Whether any stream has finished on this connection.
     private(set) var hasServedStream = false
@@ -47,7 +47,7 @@ struct UpstreamHTTP2StateMachine {
         self.remainingStreamIDs = remainingStreamIDs
     }
 
-    /// Whether another exchange may have a stream.
+    /// Whether the connection can open another stream.
     var hasCapacity: Bool {
         (self.state == .connecting || self.state == .open) && self.streamCount < self.streamLimit
             && self.remainingStreamIDs > 0

@@ -12,11 +12,11 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The HTTP/2 settings and limits for backends.
     static let configuration = HTTP2Configuration(responseLimits: ResponseReader.limits)
 
-    /// Keeps the unowned connection pool alive.
+    /// A strong reference to the backend pool, which keeps the unowned HTTP/2 connection pool alive.
     let pool: LoopPool
     unowned(unsafe) let connectionPool: HTTP2ConnectionPool
     let backend: LoopBackend
-    /// Nil for cleartext HTTP/2.
+    /// The TLS state of the backend connection, or nil for cleartext HTTP/2 (h2c).
     let tls: TLSConnectionState?
     /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
@@ -72,7 +72,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
 
     // MARK: Streams
 
-    /// Whether another exchange may have a stream now.
+    /// Whether the connection is writable and can open another stream.
     var hasCapacity: Bool { self.stateMachine.hasCapacity && self.transport?.isWritable != false }
 
     /// Whether the connection is open and has no streams.
@@ -85,7 +85,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
 
     /// Queues a stream request.
     ///
-    /// The owner is never called back before this returns.
+    /// The requester is never called back before this method returns.
     func openStream(for owner: any StreamOwner) {
         self.stateMachine.streamBegan()
         self.waitingOwners.append(owner)
@@ -95,14 +95,14 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.scheduleFlush()
     }
 
-    /// Removes and returns the waiting owners, which the caller must notify.
+    /// Removes and returns the pending stream requesters, which the caller must notify.
     func takeWaitingOwners() -> [any StreamOwner] {
         let waitingOwners = self.waitingOwners
         self.waitingOwners = []
         return waitingOwners
     }
 
-    /// Opens streams for the waiting owners.
+    /// Opens a stream for each pending stream request before frames are flushed.
     override func willFlush() {
         while self.canSendFrames, !self.waitingOwners.isEmpty {
             for owner in self.takeWaitingOwners() {
@@ -164,7 +164,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The backend does not speak valid HTTP/2.
     private struct ProtocolViolation: Error {}
 
-    /// Removes the connection from the pool and fails the owners waiting for a stream.
+    /// Removes the connection from the pool and fails the pending stream requests.
     func markClosed() {
         self.stateMachine.closed()
         self.connectionPool.remove(self)

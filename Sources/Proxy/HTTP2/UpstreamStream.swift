@@ -61,7 +61,7 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
         self.endDeadline = nil
         if !self.stream.isMessageComplete, self.stream.violation == nil {
             if let failure = self.connection.connectionError {
-                // When the whole connection broke, its error says why.
+                // Report the HTTP/2 connection's error if the stream has none of its own.
                 self.failure = self.failure ?? failure
             } else if !self.connection.isClosed {
                 let isRefused = self.stream.closeCode == .refusedStream

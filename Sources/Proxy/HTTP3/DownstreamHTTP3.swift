@@ -8,7 +8,9 @@ import Multiplexing
 ///
 /// Each stream is a ``DownstreamStream`` with its own ``ClientConnection``. Confined to its event loop.
 final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection, StreamSessionDelegate {
-    /// Keeps the handshake address, because a migrated address is not yet validated when its first request arrives.
+    /// The client as seen during the handshake.
+    ///
+    /// A migrated address is not used, because it is not yet validated when its first request arrives.
     let peer: StreamPeer
     let localEndpoint: ProxyProtocolHeader.AddressAndPort?
     private let endpoint: QUICEndpoint
@@ -25,7 +27,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     private var stateMachine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64 = 0
-    /// The task that wakes the session, and its time.
+    /// The ID and expiry time of the QUIC session's pending timer.
     private var timer: (number: UInt64, time: UInt64)?
     /// The connection limit that counts this connection after its handshake.
     private var connectionSlots: ConnectionSlots?
@@ -131,7 +133,9 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
 
     override func becameReady(_ events: SocketEvents, now: UInt64) { self.scheduleFlush() }
 
-    /// Only moves the timer earlier, since a spurious wakeup is cheaper than rescheduling for each packet.
+    /// Schedules the QUIC timer.
+    ///
+    /// It is never postponed, since a spurious wakeup is cheaper than rescheduling for each packet.
     private func setTimer() {
         let time = self.session.nextDeadline
         guard !self.isClosed, time < self.timer?.time ?? .max else { return }
@@ -203,7 +207,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     }
 
     private func setDeadline(_ nanoseconds: UInt64) {
-        // Nothing would remove a closed connection from the timer wheel again.
+        // Do not schedule a closed connection, or it would leak in the timer wheel.
         if !self.isClosed { self.worker.timers.set(self, now: self.worker.now, after: nanoseconds) }
     }
 

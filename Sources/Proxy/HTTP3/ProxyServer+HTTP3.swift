@@ -19,7 +19,7 @@ extension ProxyServer {
             throw ListeningSocket.Failure(
                 address: "socket \(listener.socket ?? "")",
                 call:
-                    "'http3' needs datagram sockets of this name, but systemd passed none; see apus-http3.socket",
+                    "'http3' is set, but systemd passed no UDP socket for this listener; see apus-http3.socket",
                 errno: ENOENT
             )
         } catch var failure as ListeningSocket.Failure {

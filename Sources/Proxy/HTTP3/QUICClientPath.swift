@@ -3,7 +3,7 @@ import NIOCore
 
 /// The path on which a client's QUIC packets arrive and on which replies are sent.
 struct QUICClientPath {
-    /// The host that receives the packets, and forwards them.
+    /// Another cluster host that receives the client's QUIC packets and forwards them to this one.
     struct Relay {
         /// The relay's HTTP/3 address and port.
         let address: SocketAddress
@@ -12,7 +12,7 @@ struct QUICClientPath {
 
     /// The addresses as seen by the receiving host.
     let path: DatagramPath
-    /// Nil if this host receives the packets directly.
+    /// The host that relays the client's packets, or nil if they arrive directly.
     var relay: Relay?
 }
 
@@ -22,7 +22,9 @@ struct QUICClientPath {
 struct QUICClientPaths {
     private static let maxCount = 4
 
-    /// The oldest first; never empty.
+    /// The client's recent network paths, oldest first.
+    ///
+    /// Never empty.
     private var paths: [QUICClientPath]
 
     init(_ first: QUICClientPath) { self.paths = [first] }

@@ -6,7 +6,7 @@ import NIOCore
 
 /// Packets for unknown connections: forwarded to the owning host, or answered with a stateless reset.
 extension QUICEndpoint {
-    /// The Ethernet MTU.
+    /// The largest packet that is forwarded to another host: the Ethernet MTU.
     private static let maxForwardedSize = 1_500
 
     func handleUnknownConnection(
@@ -47,7 +47,7 @@ extension QUICEndpoint {
         self.countPacket(.dropped)
     }
 
-    /// Sends a packet from or for a client to another host.
+    /// Relays a client's inbound or outbound QUIC packet to another cluster host.
     func relayPacket(
         _ packet: UnsafeRawBufferPointer,
         as kind: ConnectionID.Kind,

@@ -115,7 +115,8 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         }
     }
 
-    /// Reads the slots that no instance owns, so that the clients of a crashed instance are reset promptly.
+    /// Reads the shared UDP sockets that no instance owns, so that the clients of a crashed instance are reset
+    /// promptly.
     func watchFreeSlots(for slots: [Int]) {
         for slot in self.vacantSlotReaders.keys where !slots.contains(slot) { self.stopReading(slot) }
         for slot in slots where self.vacantSlotReaders[slot] == nil && !self.isClosed {
@@ -136,7 +137,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     private func admit(_ packet: QUICPacket, id: ConnectionID, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         let date = WallClock.nanoseconds
-        // A client that gets no reply retransmits, and then reaches another instance.
+        // Drop the packet silently, so that the client retransmits and reaches another instance.
         guard !self.isDrainRequested || !self.sockets.isInherited,
             !self.listener.rejects(clientPath.path.client.address),
             let keys = self.sharedState.keys,
@@ -153,7 +154,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         if opening.isAddressValidated
             || self.handshakingConnections.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
         {
-            // As with TCP, the oldest handshake makes room for the newest.
+            // At the handshake limit, abort the oldest handshake to admit the new one, as for TCP.
             if self.handshakingConnections.count >= limit { self.handshakingConnections.first?.failHandshake(.limit) }
             let connection = DownstreamHTTP3(configuration, initialID: id, by: clientPath, at: self)
             self.connections[id] = connection
@@ -170,7 +171,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         }
     }
 
-    /// Whether the node and the listener may have one more connection.
+    /// Whether both the node and the listener are below their connection limits.
     var hasCapacity: Bool {
         self.worker.canAcceptClient && self.listener.settings.concurrencyLimits.connections.available > 0
     }
@@ -234,7 +235,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     func closeIfDrained() { if self.isDrainRequested, self.connections.isEmpty { self.close() } }
 
-    /// Closes all connections and releases the slot.
+    /// Closes all QUIC connections and gives up ownership of the UDP socket.
     func close() {
         guard !self.isClosed else { return }
         self.isClosed = true
@@ -249,7 +250,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     }
 }
 
-/// Reads the socket of a slot that no instance owns.
+/// Reads a shared HTTP/3 socket that no instance on this host owns.
 private final class VacantSlotSocketReader: SocketSource {
     private let slot: Int
     private let endpoint: QUICEndpoint

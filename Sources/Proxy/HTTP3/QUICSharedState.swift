@@ -13,11 +13,11 @@ package final class QUICSharedState: Sendable {
 
     /// The cluster's view of a node or host that may own connections.
     enum OwnerStatus {
-        /// The owner is alive at this address.
+        /// The node or host that owns the connection is alive at this address.
         ///
         /// The port is unused.
         case alive(SocketAddress)
-        /// The owner has left or is dead.
+        /// The node or host that owns the connection has left the cluster or is dead.
         case gone
     }
 
@@ -36,10 +36,10 @@ package final class QUICSharedState: Sendable {
         self.keySource = keys
     }
 
-    /// Nil until a listener needs keys.
+    /// The QUIC keys, or nil until a listener enables HTTP/3.
     var keys: QUICKeys? { self.currentKeys.withLockedValue { $0 } }
 
-    /// Reads the keys for a configuration; nil where no listener needs any.
+    /// Loads the QUIC keys for a configuration, or returns nil if no listener needs them.
     func readKeys(for configuration: Configuration) throws -> QUICKeys? {
         guard configuration.listeners.contains(where: \.http3), let ring = try self.keySource?(configuration) else {
             return nil
@@ -72,14 +72,14 @@ package final class QUICSharedState: Sendable {
         self.statusByOwner.withLockedValue { $0 = nil }
     }
 
-    /// Returns nil if the owner is not a cluster member.
+    /// Returns the liveness of the node or host that owns a connection, or nil if it is not a cluster member.
     func status(of owner: QUICSocketGroupID.Owner) -> OwnerStatus? {
         self.statusByOwner.withLockedValue { statusByOwner in
             if statusByOwner == nil {
                 let pairs = self.members.withLockedValue { $0 }.flatMap {
                     [(QUICSocketGroupID.Owner.node($0.name), $0.place), (.host($0.host), $0.place)]
                 }
-                // A host lives as long as one of its instances does.
+                // A host counts as alive if any of its instances is alive.
                 statusByOwner = Dictionary(pairs) { one, other in if case .gone = one { other } else { one } }
             }
             return statusByOwner?[owner]

@@ -11,7 +11,7 @@ struct AbuseLogBuffer {
         let listener: String
         let version: HTTPVersion
         let reason: String
-        /// The first client's address.
+        /// The address of the first client that was disconnected for this reason.
         let client: String
         var count = 1
     }

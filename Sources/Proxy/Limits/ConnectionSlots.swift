@@ -12,9 +12,9 @@ final class ConnectionSlots: Sendable {
         self.counter = SlotCounter(limit: limit)
     }
 
-    /// Whether connections have to be counted.
+    /// Whether a connection limit is configured.
     ///
-    /// Connections that were accepted before a reload brings a limit are not counted.
+    /// Connections accepted before a reload adds a limit are not counted.
     var isLimited: Bool { self.counter.isLimited }
 
     /// The number of free slots.
@@ -35,7 +35,7 @@ final class ConnectionSlots: Sendable {
     /// Calls `action` once when a slot is free, on the thread that frees it.
     func whenAvailable(_ action: @escaping @Sendable () -> Void) {
         self.waiters.withLockedValue { $0.append(action) }
-        // A connection may have been closed just before the action was added.
+        // Check again, because a slot may have been freed just before the callback was registered.
         if self.available > 0 { self.notifyWaiters() }
     }
 

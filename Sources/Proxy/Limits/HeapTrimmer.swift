@@ -55,7 +55,7 @@ package final class HeapTrimmer: Sendable {
 ///
 /// Page faults cost time, so memory that will soon be reused should stay.
 struct HeapTrimPolicy {
-    /// The smallest amount worth trimming.
+    /// The minimum number of free heap bytes that triggers a trim.
     static let minBytes = 8 << 20
 
     private var untrimmableBytes = 0

@@ -23,6 +23,8 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 
     private let worker: Worker
     private let listener: LoopListener
+    /// Whether to send a 503.
+    ///
     /// If false, the connection is closed immediately.
     private let sendsResponse: Bool
     private var context: ChannelHandlerContext?

@@ -18,14 +18,14 @@ extension ProxyServer {
         var connectionLimit: AdaptiveConnectionLimit
         /// The memory limit in bytes.
         let memory: Int
-        /// Whether the instances of the host share that memory.
+        /// Whether the memory limit is shared by all instances on this host.
         let isMemoryShared: Bool
         /// The total number of rejected clients at the last check.
         var rejectedCount: UInt64 = 0
         var lastLogged: Duration?
     }
 
-    /// The limits and caches that a listener shares with the others.
+    /// Returns the node-wide limits and caches that all listeners share.
     func sharedResources(_ slots: ListenerConcurrencyLimits) -> ListenerSettings.SharedResources {
         ListenerSettings.SharedResources(
             concurrencyLimits: slots,

@@ -15,7 +15,7 @@ struct RejectedClientLog: Sendable {
 
     /// The rejections by one limit.
     struct Rejections: Sendable {
-        /// The address of the first client.
+        /// The address of the first client that this limit rejected.
         let client: String
         /// The number of rejected connections or datagrams.
         var count = 1

@@ -10,9 +10,9 @@ final class RequestBufferBudget: Sendable {
     /// Whether optional body buffering is allowed.
     var hasRoom: Bool { self.bytes.load(ordering: .relaxed) < Self.optionalBufferingLimit }
 
-    /// Adds to or subtracts from the total.
+    /// Adjusts the total of buffered request bytes by a positive or negative count.
     func adjust(by count: Int) {
-        // Most requests buffer nothing.
+        // Skip the atomic update for the common case of no buffered bytes.
         if count != 0 { self.bytes.add(count, ordering: .relaxed) }
     }
 }

@@ -4,7 +4,7 @@ import NIOCore
 
 /// Logs a listener's accept errors, at most once a minute.
 final class AcceptErrorLogger: Sendable {
-    /// Nanoseconds between two messages of one kind.
+    /// The minimum interval between accept error log messages, in nanoseconds.
     private static let interval: UInt64 = 60_000_000_000
 
     private let listener: String

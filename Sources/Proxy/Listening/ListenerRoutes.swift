@@ -71,7 +71,7 @@ final class ListenerRoutes: Sendable {
 
     let router: Router
     let requirements: Requirements
-    /// Nil where no listener of the node has `openid`.
+    /// The OIDC authenticators, or nil if no listener configures `openid`.
     let oidcAuthenticators: OIDCAuthenticatorSet?
     /// The error pages of the listener and its routes.
     let errorPages: ErrorPageCache

@@ -11,12 +11,12 @@ import Routing
 struct ListenerSettings: Sendable {
     let name: String
     let routes: ListenerRoutes
-    /// Derived from ``routes``, like the next two properties.
+    /// The router compiled from ``routes``.
     ///
-    /// A copy for subrequests replaces all three.
+    /// A copy for subrequests replaces the router, access policies and OIDC authenticators.
     var router: Router
     var accessPolicies: [[RouteAccessPolicy?]]
-    /// Nil where no listener of the node has `openid`.
+    /// The OIDC authenticators, or nil if no listener configures `openid`.
     var oidcAuthenticators: OIDCAuthenticatorSet?
     /// The CORS rules for requests without a route, if any.
     var cors: ListenerCORS?
@@ -51,7 +51,7 @@ struct ListenerSettings: Sendable {
     let tls: ListenerTLS?
     let isHTTP2Enabled: Bool
     let http2: HTTP2Configuration
-    /// Nil if HTTP/3 is disabled.
+    /// The HTTP/3 settings, or nil if HTTP/3 is disabled.
     let http3: HTTP3Configuration?
     /// The limit on concurrent handshakes, split equally between event loops, and their timeout in nanoseconds.
     let handshakeLimits: (limit: Int, timeout: UInt64)
@@ -66,17 +66,17 @@ struct ListenerSettings: Sendable {
     let acmeChallengeResponder: HTTPChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
     var requestLimits: ListenerRequestLimits?
-    /// Nil for subrequests and standalone listeners.
+    /// The listener's client bans, or nil for subrequests and standalone listeners.
     var bans: ListenerBans?
     /// The limits on each client of a tcp or udp listener; nil for none.
     let l4ClientLimits: L4ClientLimits?
     /// The default response rules, which routes may override.
     var responseRules: ResponsePolicy?
-    /// Set only for UDP listeners.
+    /// The UDP session settings, or nil for other protocols.
     let udpSessionSettings: UDPSessionSettings?
-    /// Nil if tracing is disabled.
+    /// The tracing settings, or nil if tracing is disabled.
     let traceSettings: TraceSettings?
-    /// The configuration's maps; nil without any.
+    /// The compiled `maps` lookup tables, or nil if none are configured.
     let maps: CompiledMaps?
 
     /// The names of identity headers.
@@ -118,19 +118,19 @@ struct ListenerSettings: Sendable {
 
     /// The counters and caches that a listener works with.
     struct SharedResources {
-        /// The listener's own limits.
+        /// The listener's limits on concurrent connections and requests.
         var concurrencyLimits: ListenerConcurrencyLimits
-        /// The limit on all requests of the node; nil for none.
+        /// The node-wide limit on concurrent requests, or nil if there is none.
         var nodeRequestCounter: SlotCounter?
         /// The node's token buckets for rate limits.
         var tokenBuckets: TokenBucketTable
-        /// How many connections each client has, for limits on that.
+        /// The number of open connections per client, used by `client_limit`.
         var clientConnectionCounts = ClientConnectionCounts()
         /// The cache of checked passwords and tokens.
         var authCache = AuthResultCache()
         /// The node's ACME certificates, if any.
         var issuedCertificates: IssuedCertificates?
-        /// The configuration's maps; nil without any.
+        /// The compiled `maps` lookup tables, or nil if none are configured.
         var maps: CompiledMaps?
         /// The node's ban table and the exempt address ranges.
         var bans: (book: BanTable, excepted: [AddressRange])?

@@ -16,7 +16,9 @@ final class LoopListener: @unchecked Sendable {
             self.identityHeaders = self.settings.identityHeaderNames.map { IdentityHeaders($0.stripped) }
         }
     }
-    /// The configuration's maps; nil without any.
+    /// Evaluates the `maps` lookup tables.
+    ///
+    /// Nil if none are configured.
     private(set) var maps: MapEvaluator?
     /// The identity headers of an unauthenticated request, or nil if the listener has none.
     private(set) var identityHeaders: IdentityHeaders?
@@ -35,7 +37,7 @@ final class LoopListener: @unchecked Sendable {
     var streamCounters = StreamCounters()
     /// The CAs that client certificates must currently chain to.
     var clientTrust: ClientTrust?
-    /// Incremented to make existing connections close after their next response.
+    /// Incremented when the trusted client CAs change, so that existing connections close after their next response.
     var trustGeneration: UInt32 = 0
 
     init(_ settings: ListenerSettings) {

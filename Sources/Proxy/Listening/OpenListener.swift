@@ -23,7 +23,7 @@ struct OpenListener: Sendable {
     var routes: ListenerRoutes
     /// The connection and request limits, shared by all sockets of one listener.
     var concurrencyLimits: ListenerConcurrencyLimits
-    /// Nil once the listener has been stopped.
+    /// The connection acceptor, or nil once the listener has been stopped.
     var acceptor: (any ConnectionAcceptor)?
     /// One dispatcher per event loop.
     var dispatchers: [ConnectionDispatcher] = []
@@ -201,7 +201,7 @@ extension ProxyServer {
                 errorLogger: errorLogger
             )
         }
-        // Different listeners are accepted on different loops.
+        // Spread the listeners' acceptors across the event loops.
         let index = self.state.withLockedValue { $0.listeners.count } % dispatchers.count
         return try await SocketAcceptor.start(
             bound.socket,

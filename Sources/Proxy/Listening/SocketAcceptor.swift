@@ -167,13 +167,13 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         guard !self.isClosed else { return }
         self.isClosed = true
         if !self.isBroken {
-            // Otherwise a steady stream of clients would keep the backlog from emptying.
+            // Block new connections first, or a steady stream of clients would keep the backlog from emptying.
             self.socket.blockNewConnections()
             self.accept(atMost: 2 * Int(ListeningSocket.backlog))
         }
         self.unwatch()
         Glibc.close(self.socket.descriptor)
-        // This iteration of the event loop may have more events for this object.
+        // Keep the acceptor alive, because this event loop iteration may still have events for it.
         self.loop.retainForIteration(self)
     }
 }

@@ -9,7 +9,7 @@ final class AccessLog: Sendable {
     let destination: Configuration.Log.AccessDestination
     let format: Configuration.Log.AccessFormat
     let output: LogOutput
-    /// Nil for the JSON format.
+    /// The compiled log template, or nil for the JSON format.
     let template: AccessLogTemplate?
     /// Whether secrets in URLs are redacted by ``URLRedactor``.
     let redactsURLs: Bool
@@ -43,7 +43,7 @@ final class AccessLog: Sendable {
             }
     }
 
-    /// Whether a configuration specifies this same log.
+    /// Whether this access log already has the given settings.
     func matches(_ log: Configuration.Log) -> Bool {
         self.destination == log.access && self.format == log.accessFormat && self.redactsURLs == log.redactsAccessLog
             && self.maxMessageSize == log.maxMessageSize

@@ -54,7 +54,7 @@ struct AccessLogOutcome {
         case .sentSeconds: self.timeToRequestSent.map { Self.formatMilliseconds($0 / 1_000) }
         case .responseStartSeconds: self.timeToFirstByte.map { Self.formatMilliseconds($0 / 1_000) }
         case .totalSeconds: Self.formatMilliseconds(self.totalDuration / 1_000)
-        // Written when the request begins.
+        // These variables are captured when the request begins and are not part of the outcome.
         case .time, .listener, .client, .method, .target, .protocol, .userAgent, .referer, .tlsVersion, .serverName,
             .request, .commonLogTime:
             nil

@@ -39,7 +39,7 @@ struct AccessLogTemplate: Sendable {
         self.isJSON = if case .text(let text)? = template.parts.first { text.hasPrefix("{") } else { false }
         var clientValues: [CapturedValue] = []
         var requestValues: [CapturedValue] = []
-        // Indices of request values count from -1 down until it is known how many client values come before them.
+        // Request values get temporary negative indices until the number of preceding client values is known.
         var parts: [Part] = []
         for part in template.parts {
             // An empty value becomes `-`, so that no column disappears.
@@ -295,7 +295,7 @@ extension Template.Variable {
 extension Template.LogVariable {
     fileprivate enum CaptureStage { case connection, request, end }
 
-    /// When the value is known.
+    /// The stage of the exchange at which the variable's value becomes available.
     fileprivate var stage: CaptureStage {
         switch self {
         case .time, .commonLogTime, .listener, .client, .tlsVersion: .connection

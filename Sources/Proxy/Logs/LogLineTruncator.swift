@@ -4,7 +4,7 @@ import Base
 ///
 /// The longest values are shortened, so that all fields and quotes are preserved.
 struct LogLineTruncator {
-    /// The line with the line feed at its end.
+    /// The log line, including its trailing line feed.
     private let line: [UInt8]
     /// The ordered ranges of the escaped values.
     private let values: [Range<Int>]

@@ -248,7 +248,7 @@ final class LoopAccessLog: @unchecked Sendable {
         }
     }
 
-    /// Writes which backends failed before, and why.
+    /// Writes the log field that lists each failed backend attempt and its reason.
     func write(failedAttempts: String, to line: inout ByteBuffer) {
         guard !failedAttempts.isEmpty else { return }
         line.writeStaticString(",\"failed_attempts\":\"")
@@ -300,7 +300,7 @@ final class LoopAccessLog: @unchecked Sendable {
             self.log.output.write(self.batch)
             self.batch = []
         } else {
-            // A copy, so that a few lines do not hold the memory of a full batch while they wait.
+            // Copy to an exact-size array, so that a few queued lines do not retain the capacity of a full batch.
             self.log.output.write(self.batch.withUnsafeBytes { [UInt8]($0) })
             self.batch.removeAll(keepingCapacity: true)
         }

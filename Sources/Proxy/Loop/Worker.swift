@@ -20,7 +20,9 @@ final class Worker: @unchecked Sendable {
     let parser = HeadParser()
     /// Memory that HTTP/2 connections share.
     let http2Buffers = HTTP2SharedBuffers()
-    /// The budget for finding the route of one request; reused for the next.
+    /// Limits the cost of route matching for one request.
+    ///
+    /// It is reset and reused for each request.
     let matchBudget = MatchBudget()
     var random: FastGenerator
     var buffers = BufferPool()
@@ -66,13 +68,14 @@ final class Worker: @unchecked Sendable {
     var exchangeCount = 0
     /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
     var surplusIdleConnectionCount = 0
-    /// Whether another extra connection would leave enough descriptors for clients.
+    /// Whether keeping another idle backend connection beyond `keepalive` would leave enough file descriptors for
+    /// clients.
     var canKeepSurplusConnection: Bool {
         self.surplusIdleConnectionCount < self.clientCapacity.connectionCounter.available / self.loopCount
     }
     /// The request bytes buffered on this loop, such as for body routing and mirroring.
     var bufferedBytes = 0 { didSet { self.bufferBudget.adjust(by: self.bufferedBytes - oldValue) } }
-    /// The total across all event loops.
+    /// Tracks the request bytes buffered across all event loops.
     private(set) var bufferBudget = RequestBufferBudget()
     /// Beyond this limit, mirroring stops and requests that need more buffering for routing get 503.
     private static let maxBufferedBytes = 64 << 20
@@ -155,7 +158,7 @@ final class Worker: @unchecked Sendable {
         for listener in self.listeners { listener.streamCounters.prune(filePools) }
     }
 
-    /// Nil for a pool that a reload has replaced.
+    /// Returns this event loop's state for a pool, or nil if a reload has replaced the pool.
     private func pool(of shared: SharedPool) -> LoopPool? { self.poolsByShared[ObjectIdentifier(shared)] }
 
     func add(_ listener: LoopListener) {
@@ -237,13 +240,13 @@ final class Worker: @unchecked Sendable {
         self.pool(of: shared)?.dispatchQueued()
     }
 
-    /// Lets another loop offer free slots to its waiting requests.
+    /// Wakes another event loop to dispatch its queued requests for a pool.
     func wakeQueuedRequests(_ shared: SharedPool, loop: Int) {
         let other = self.allWorkers[loop]
         other.eventLoop.execute { other.pool(of: shared)?.serveQueueOrWakePeer() }
     }
 
-    /// Notifies a source at the end of the current event loop iteration.
+    /// Calls the event source's `iterationEnded()` at the end of the current event loop iteration.
     func notifyAtIterationEnd(_ source: SocketSource) {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.iterationEnded() }
@@ -251,7 +254,7 @@ final class Worker: @unchecked Sendable {
         loop.retainForIteration(source)
     }
 
-    /// Resumes a source once the current call stack has unwound.
+    /// Schedules an event source to resume once the current call stack has unwound.
     func continueSoon(_ source: SocketSource) {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.becameReady([], now: self.now) }

@@ -12,7 +12,7 @@ final class WatchedMap: WatchedFiles {
     private let source: ValueMap.Table
     private let ignoresCase: Bool
 
-    /// Reads the file; blocks.
+    /// Loads the map file, blocking the calling thread.
     init(_ source: ValueMap.Table, path: String, ignoresCase: Bool) throws {
         self.source = source
         self.ignoresCase = ignoresCase
@@ -37,7 +37,7 @@ final class MapLoader: Sendable {
 
     private let state = NIOLockedValueBox(State())
 
-    /// The maps of the configuration that was read last; nil without any.
+    /// The compiled maps of the most recently loaded configuration, or nil if it has none.
     var current: CompiledMaps? { self.state.withLockedValue { $0.current } }
 
     /// Builds the maps of a new configuration.

@@ -11,11 +11,13 @@ import Routing
 final class MirrorConnection: TimedObject, @unchecked Sendable {
     private static let headLimits = HeadLimits(headerSize: 65_536, headerCount: 200)
 
-    /// Keeps the unowned sender alive while requests are in flight.
+    /// A strong reference to the pool, which keeps the unowned ``MirrorSender`` alive while requests are in flight.
     private let pool: LoopPool
     private unowned(unsafe) let sender: MirrorSender
     let backend: LoopBackend
-    /// The backend's generation when the connection was made.
+    /// The backend's generation at connect time.
+    ///
+    /// The connection is not reused once the generation changes.
     let generation: UInt32
     /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
@@ -27,7 +29,9 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private var failover: AddressFailover?
     /// Whether the TLS handshake is still to come.
     private var awaitsHandshake = false
-    /// A more precise connect error than the close reports, if any.
+    /// The underlying connect error, if known.
+    ///
+    /// It takes precedence over the error reported on close.
     private var connectError: (any Error)?
     /// Whether the connection has been used before, and so may be stale.
     private var isReused = false
@@ -62,7 +66,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         let header = self.request?.proxyHeader
         let connection = worker.connector.connect(to: failover.address, by: tls, after: header, for: worker)
         self.attach(connection)
-        // With TLS the header was sent before the handshake.
+        // With TLS, the PROXY header was already sent before the handshake.
         if tls == nil, let header { connection.enqueue(header) }
     }
 
@@ -73,7 +77,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
 
     private func connectFailed(_ error: any Error) {
         if LocalResponseReason(connectError: error) == .resourcesExhausted, let request = self.request.take() {
-            // The node's own lack of resources says nothing about the backend.
+            // Local resource exhaustion does not count as a backend failure.
             self.sender.drop(request)
             return
         }

@@ -6,7 +6,7 @@ import NIOCore
 struct MirrorCopy {
     let pool: LoopPool
     let method: HTTPWire.Method
-    /// The head as the backend gets it.
+    /// The rewritten request head, as sent to the backend.
     private(set) var head: ByteBuffer
     /// The maximum body size in bytes.
     let maxBodySize: Int

@@ -13,7 +13,7 @@ protocol MultiplexedClientConnection: MultiplexedConnection {
 
     /// Starts a graceful shutdown.
     func drain()
-    /// Ends the connection if it has had no request for a while.
+    /// Closes the connection if it has been idle for `idleTime` nanoseconds.
     func closeIfIdle(for idleTime: UInt64, now: UInt64)
     /// Closes the connection immediately, aborting all streams.
     func closeNow()
@@ -23,9 +23,9 @@ protocol MultiplexedClientConnection: MultiplexedConnection {
 final class StreamPeer {
     let version: HTTPVersion
     let listener: LoopListener
-    /// Nil for cleartext connections.
+    /// The client's TLS details, or nil for cleartext connections.
     let tls: (any ClientTLSInfo)?
-    /// The listener's trust generation when the connection was made.
+    /// The listener's client CA generation when the connection was accepted.
     let trustGeneration: UInt32
     let client: RequestClient
     let clientAddress: String

@@ -22,10 +22,10 @@ class MultiplexedConnection: SocketSource {
 
     final override func iterationEnded() { if self.isFlushScheduled { self.flushSession() } }
 
-    var hasOutput: Bool { preconditionFailure("abstract") }
+    var hasOutput: Bool { preconditionFailure("must be overridden by a subclass") }
 
     /// Sends as much pending output as the peer accepts.
-    func flushSession() { preconditionFailure("abstract") }
+    func flushSession() { preconditionFailure("must be overridden by a subclass") }
 
     /// The bytes waiting for the peer to read.
     ///

@@ -24,7 +24,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     /// Outgoing body bytes waiting to be sent.
     private final var outboundBody = OutputQueue()
     private final var hasUnflushedOutput = false
-    /// Whether the delegate is waiting for its output to end.
+    /// Whether the delegate has requested a half-close that has not completed yet.
     private final var isEndingOutput = false
     /// True until the delegate is notified of the close.
     final private(set) var isOpen = true
@@ -165,7 +165,9 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
         self.parent.scheduleFlush()
     }
 
-    /// A stream ends by itself when both its messages have ended; only a tunnel has to be ended here.
+    /// Closes a tunnel once its output is sent.
+    ///
+    /// Other streams close automatically when the request and response are complete.
     override func closeWhenSent() {
         self.flush()
         if self.stream.isTunnel { self.endOutput() }
@@ -176,7 +178,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     private final func end() {
         guard self.isOpen else { return }
-        // Both messages may end before the delegate has read all bytes.
+        // The request and response may both complete before the delegate has read all buffered input.
         if self.stream.isMessageComplete, self.pendingInput != nil {
             self.isReadRequested = true
             self.deliverInput()

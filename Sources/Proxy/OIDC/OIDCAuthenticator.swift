@@ -18,12 +18,12 @@ final class OIDCAuthenticator: Sendable {
         let revision: UInt32
         let expiry: UInt64
         let refreshTimes: (due: UInt64, late: UInt64)
-        /// Nil if the cookie only refers to a session in the shared table.
+        /// The user's identity, or nil if the cookie holds only a reference to a session in the shared table.
         let client: AuthenticatedClient?
         let isAllowed: Bool
         /// The time until which the cookie is accepted without checking the session table.
         let validUntil = Atomic<UInt64>(0)
-        /// The table's change count at that check.
+        /// The session table's change count when the cookie was last validated.
         ///
         /// Any later change may be a logout, and voids ``validUntil``.
         let validAtChangeCount = Atomic<UInt64>(0)
@@ -45,7 +45,7 @@ final class OIDCAuthenticator: Sendable {
 
     let rules: Route.OIDC
     let loginFlow: OIDCLoginFlow
-    /// Nil without `jwt`.
+    /// The bearer token authenticator, or nil if `jwt` is not configured.
     let jwt: JWTAuthenticator?
     private let sessionManager: OIDCSessionManager
     private let cookieName: String

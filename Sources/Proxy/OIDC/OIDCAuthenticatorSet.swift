@@ -35,7 +35,7 @@ struct OIDCAuthenticatorSet: Sendable {
     /// One site per OIDC client.
     private var sites: [Site] = []
 
-    /// Nil where no listener has `openid`.
+    /// Returns nil if no listener configures `openid`.
     init?(_ all: OIDCSessionRegistry?) {
         guard let all, all.isEnabled else { return nil }
         self.registry = all
@@ -72,7 +72,8 @@ struct OIDCAuthenticatorSet: Sendable {
         var found: [OIDCLoginFlow] = []
         for site in self.sites where site.flow.endpoint(at: request.path) != nil {
             let host = request.normalizedHost
-            // No wildcard is longer than a domain name (RFC 1035 section 2.3.4).
+            // Only the host's last 254 bytes can match a wildcard, given the DNS name length limit (RFC 1035 section
+            // 2.3.4).
             let tail = Array(host.utf8.suffix(254))
             let patterns = tail.indices.filter { tail[$0] == UInt8(ascii: ".") }.map {
                 Route.Host.wildcard(suffix: String(decoding: tail[($0 + 1)...], as: UTF8.self))

@@ -5,7 +5,9 @@ import Routing
 struct OIDCCookies: Sendable {
     /// Browsers accept `__Host-` cookies only over TLS, and only for the exact host that sets them.
     private static let prefix: StaticString = "__Host-apus-id-"
-    /// Bounds the work for a request; browsers keep up to 180 cookies for a site.
+    /// The maximum number of OIDC cookies processed per request.
+    ///
+    /// Browsers keep up to 180 cookies per site.
     private static let maxCount = 200
 
     /// The cookies in `Cookie` header syntax, without the name prefix.
@@ -84,7 +86,7 @@ struct OIDCCookies: Sendable {
             raw,
             in: lines,
             write: { memory in
-                // If the client left out the spaces, there may be no room to add them.
+                // The "; " separator may not fit if the client sent its cookies without spaces.
                 self.writeNonOIDCCookies(in: lines, of: parser, raw, separator: "; ", to: memory)
                     ?? self.writeNonOIDCCookies(in: lines, of: parser, raw, separator: ";", to: memory)
             },

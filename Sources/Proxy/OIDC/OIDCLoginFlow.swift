@@ -18,7 +18,7 @@ final class OIDCLoginFlow: Sendable {
         )
 
         let host: String
-        /// Scheme and host.
+        /// The request's scheme and host.
         let origin: String
         /// The path and query to return to after login.
         let returnTarget: String
@@ -83,7 +83,7 @@ final class OIDCLoginFlow: Sendable {
         return path.count == self.paths.signOut.count && path.elementsEqual(self.paths.signOut) ? .signOut : nil
     }
 
-    /// Handles a callback or logout request for whichever client it belongs to.
+    /// Handles a callback or logout request with the login flow of the matching OIDC client.
     static func respond(_ endpoint: FlowEndpoint, _ info: RequestInfo, by clients: [OIDCLoginFlow]) async
         -> Authentication.Verdict
     {
@@ -96,13 +96,13 @@ final class OIDCLoginFlow: Sendable {
             }
         }
         if endpoint == .signOut { return .customResponse(self.signedOutPage(cookies: []), cause: "no active session") }
-        let advice = "It was started in another browser, or cookies are blocked. Cookies require HTTPS."
+        let advice = "The sign-in was started in another browser, or cookies are blocked. Cookies require HTTPS."
         return self.failureVerdict(
             400,
             "This sign-in cannot be completed",
             advice,
             retryAt: "/",
-            cause: "state does not match the browser's cookie"
+            cause: "OIDC state does not match the browser's cookie"
         )
     }
 
@@ -174,7 +174,7 @@ final class OIDCLoginFlow: Sendable {
         else {
             return .customResponse(
                 Self.redirect(to: info.origin + target, cookies: cookies),
-                cause: "state expired or already used"
+                cause: "OIDC state expired or already used"
             )
         }
         do throws(OIDCError) {

@@ -104,7 +104,7 @@ final class OIDCProviderClient: Sendable {
         let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
         var claims = known.flatMap { try? tokens.verifiedClaims(keys: $0, client: self.client, for: session, now: now) }
         if claims == nil {
-            // The provider may have new keys.
+            // Fetch the JWKS again, because the provider may have rotated its signing keys.
             guard let keys = try? JWKSet(document: try await self.get(metadata.jwksURI)) else {
                 let failure = OIDCError.unavailable("cannot load the provider's JWKS")
                 self.logUnavailable(failure)

@@ -10,7 +10,7 @@ import SharedTables
 /// The cookie holds everything that requests need, if it fits. The shared table holds the full session as of its last
 /// refresh, or a tombstone. Only one member refreshes a session, since refresh tokens may be single-use.
 final class OIDCSessionManager: Sendable {
-    /// The kinds of keys in the table.
+    /// The kinds of entries in the shared OIDC session table.
     enum EntryKind: UInt8 {
         /// The sealed session.
         ///
@@ -150,9 +150,9 @@ final class OIDCSessionManager: Sendable {
         }
     }
 
-    /// Starts a local refresh unless one is done or running.
+    /// Starts a local token refresh unless one is done or running.
     ///
-    /// Returns the session's entries, or nil if it cannot be opened.
+    /// Returns the session's table entries, or nil if the session cannot be decrypted.
     func refreshForMember(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
         guard let session = self.decryptSession(request.sealedSession, at: request.host) else { return nil }
         let key = EntryKind.session.key(session.id)

@@ -28,7 +28,7 @@ package struct OIDCRefreshRequest: Packable, Sendable {
 package protocol OIDCSessionPeers: Sendable {
     /// Delegates a refresh and returns that member's entries for the session, or nil if this node is responsible.
     func delegateRefresh(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]?
-    /// Replicates entries, and returns once the members have them.
+    /// Replicates session table entries, and returns once the other cluster members have them.
     func send(_ records: [SharedTableRecord]) async
 }
 
@@ -92,7 +92,9 @@ package final class OIDCSessionRegistry: Sendable {
         }
     }
 
-    /// Starts a refresh for another member and returns the session's entries, or nil if it cannot be opened.
+    /// Starts a token refresh for another cluster member.
+    ///
+    /// Returns the session's table entries, or nil if it cannot be decrypted.
     package func handleRefresh(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
         let managers = self.state.withLockedValue { $0.managers.compactMap(\.sessionManager) }
         return managers.last { $0.sealer.clientFingerprint == request.clientTag }?.refreshForMember(request)

@@ -3,15 +3,17 @@ import Balancing
 /// The result of picking a backend.
 enum BackendPick: ~Copyable {
     case backend(Lease)
-    /// All backends that could serve the request are at their limits: waiting may help.
+    /// All eligible backends are at their connection limits, so the request may be queued.
     case full
-    /// There is no backend for the request: waiting does not help.
+    /// No backend is eligible for the request, so queueing for capacity would not help.
     case none
 }
 
 /// The backends that a request has tried, which retries avoid.
 struct TriedBackends {
-    /// Empty, and so unallocated, for nearly all requests.
+    /// The tried backends.
+    ///
+    /// The array is empty, and so unallocated, for nearly all requests.
     private var backends: [LoopBackend] = []
 
     var isEmpty: Bool { self.backends.isEmpty }

@@ -41,7 +41,7 @@ final class BackendRecoveryQueue: TimedObject {
         if self.count > 0 { self.setTimer() }
     }
 
-    /// Lets the oldest request look for a backend.
+    /// Retries backend selection for the oldest waiting request.
     func retryOldestRequest() { _ = self.first?.retryPick() }
 
     private func setTimer() {

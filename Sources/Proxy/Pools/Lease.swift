@@ -10,7 +10,7 @@ struct Lease: ~Copyable {
     /// When the lease was acquired, in monotonic nanoseconds.
     let acquiredAt: UInt64
 
-    /// Wraps a slot that the pool's table has already counted.
+    /// Creates a lease for a request that the pool has already counted as in flight.
     init(_ backend: LoopBackend, of pool: LoopPool, now: UInt64) {
         self.pool = pool
         self.backend = backend

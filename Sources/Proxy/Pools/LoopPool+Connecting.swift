@@ -60,7 +60,7 @@ extension LoopPool {
         case (.success, let exchange?):
             exchange.upstreamConnected(upstream)
         case (.success, nil) where upstream.proxyHeader != nil || upstream.isStream:
-            // The exchange that it was opened for is over.
+            // The exchange that requested this connection has already ended.
             upstream.close()
         case (.success, nil):
             self.returnToPool(upstream, now: self.worker.now)

@@ -21,7 +21,8 @@ final class LoopPool: @unchecked Sendable {
     var backendList: PoolBackendList { self.snapshot.backendList }
     /// This loop's backend objects, created on first use because thousands of pools may never get traffic here.
     private var loopBackends: LoopBackends?
-    /// Whether the last snapshot had every backend in service and nothing to move off them.
+    /// Whether all backends were in service in the last snapshot, so no connections or requests needed closing or
+    /// failing over.
     private var isSteady = false
     var metrics: PoolMetrics
     var retryBudget: RetryBudget
@@ -139,7 +140,8 @@ final class LoopPool: @unchecked Sendable {
         self.isRetired = true
         self.closeAllIdle()
         while let client = self.waiters.first ?? self.recoveryQueue?.first { client.move(to: successor) }
-        // Loops apply a reload one by one, so requests queued on updated loops have missed the slots freed here.
+        // Wake queued requests. Event loops apply a reload one at a time, so requests on updated loops were not
+        // notified of capacity freed in this old pool.
         self.slotFreed()
     }
 
@@ -168,7 +170,7 @@ final class LoopPool: @unchecked Sendable {
         backend.idleConnections.isEmpty ? nil : self.removedFromIdle(backend.idleConnections.removeFirst())
     }
 
-    /// Updates the count of extra connections when one stops being idle.
+    /// Updates the count of idle connections beyond the `keepalive` limit when a connection leaves the idle list.
     @discardableResult
     private func removedFromIdle(_ upstream: UpstreamHandler) -> UpstreamHandler {
         if upstream.isSurplus {
@@ -308,14 +310,16 @@ final class LoopPool: @unchecked Sendable {
 
     // MARK: Waiting requests
 
-    /// Puts a request, or a connection, into the queue; false when the queue is full.
+    /// Queues a request or TCP stream until a backend has capacity.
+    ///
+    /// Returns false if the queue is full.
     func enqueue(_ client: any PoolWaiter) -> Bool {
         guard self.shared.enterQueue(loop: self.worker.index, since: client.arrivalTime) else { return false }
         self.waiters.insert(client)
         return true
     }
 
-    /// Takes a request out of the queue, for whatever reason.
+    /// Removes a request or TCP stream from the pool's wait queue.
     func dequeue(_ client: any PoolWaiter) {
         guard self.waiters.remove(client) else { return }
         self.shared.leaveQueue(loop: self.worker.index, oldest: self.waiters.oldestArrivalTime)

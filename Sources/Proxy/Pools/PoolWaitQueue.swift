@@ -23,7 +23,9 @@ final class PoolWaitQueue {
         if let after { after.previousWaiter = client } else { self.last = client }
     }
 
-    /// Removes a client; false when it is not in the list.
+    /// Removes a waiter from the queue.
+    ///
+    /// Returns false if it was not queued.
     func remove(_ client: any PoolWaiter) -> Bool {
         guard client.isWaiting else { return false }
         client.isWaiting = false

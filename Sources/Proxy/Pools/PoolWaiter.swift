@@ -6,7 +6,7 @@ protocol PoolWaiter: AnyObject {
     /// The oldest waiter is served first.
     var arrivalTime: UInt64 { get }
 
-    // Links of the pool's queue.
+    // Intrusive list links for the pool's wait queue.
     var isWaiting: Bool { get set }
     var nextWaiter: (any PoolWaiter)? { get set }
     var previousWaiter: (any PoolWaiter)? { get set }

@@ -32,7 +32,8 @@ struct PreviousPools: Sendable {
 
     /// Returns the existing supervisor if only the pool's backend list has changed.
     ///
-    /// A backend that keeps its name but changes address needs a new one, since both cannot be checked side by side.
+    /// If a backend keeps its name but changes address, the pool needs a new supervisor, since the two addresses cannot
+    /// be health-checked side by side.
     func supervisor(for pool: Pool) -> PoolSupervisor? {
         guard let previous = self[pool.name], pool.hasSameSettings(as: previous.pool) else { return nil }
         if pool.backends == previous.pool.backends { return previous.supervisor }

@@ -35,14 +35,14 @@ extension RouteReport {
 }
 
 extension RateLimit {
-    /// Such as `100 per 1s by client_ip`.
+    /// A summary of the rate limit, such as `100 per 1s by client_ip`.
     fileprivate var summary: String {
         "\(self.requests) per \(self.period.text)" + (self.key.map { " by \($0.summary)" } ?? "")
     }
 }
 
 extension Pool.HashKey {
-    /// Such as `header x-user`.
+    /// A summary of the hash key, such as `header x-user`.
     fileprivate var summary: String {
         switch self {
         case .clientIP: "client_ip"
@@ -55,7 +55,8 @@ extension Pool.HashKey {
 }
 
 extension Route.Match {
-    /// Such as `GET *.example.com/api/ with header x-beta`; `all` for a route without conditions.
+    /// A summary of the match conditions, such as `GET *.example.com/api/ with header x-beta`, or `all` if there are
+    /// none.
     fileprivate var summary: String {
         let path: String =
             switch self.path {

@@ -61,7 +61,7 @@ struct MetricsSelection: Sendable {
     /// The names of consecutive pools, beginning at `startIndex`.
     var pools: [String] = []
     var startIndex = 0
-    /// Nil for all backends of these pools.
+    /// The backends to collect counters for, or nil for all backends of the selected pools.
     var backends: Set<ObjectIdentifier>?
     var includesListeners = false
 

@@ -10,7 +10,7 @@ struct PoolMetrics: Sendable {
     var errorsByReason = SparseCounts()
     /// Rejected backend responses, by the rule they violated.
     var invalidResponses: [String: UInt64] = [:]
-    /// From the end of a request's head to the end of its response.
+    /// Request durations, measured from the end of the request head to the end of the response.
     var duration = DurationHistogram()
     var requestBytes: UInt64 = 0
     var responseBytes: UInt64 = 0

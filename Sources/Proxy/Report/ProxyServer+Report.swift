@@ -20,7 +20,7 @@ extension ProxyServer {
     /// A copy of one pool supervisor's state.
     private struct SupervisorState: Sendable {
         let backendList: PoolBackendList
-        /// Empty if the report omits the backends.
+        /// The state of each backend, or empty if the report omits backends.
         let backends: [SupervisedBackend]
         let removedCheckCounts: HealthCheckCounters
         /// Each backend's in-flight requests from other members.

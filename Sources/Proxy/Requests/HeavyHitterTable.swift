@@ -11,7 +11,7 @@ struct HeavyHitterTable: ~Copyable {
     private static let setCount = 256
     private static let waysPerSet = 4
 
-    /// One cache line.
+    /// One set of the table, sized to fit a CPU cache line.
     private struct Bucket {
         var hashes: SIMD4<UInt64>
         var counts: SIMD4<UInt32>
@@ -23,7 +23,7 @@ struct HeavyHitterTable: ~Copyable {
     private let keys: UnsafeMutableRawPointer
     private var hasEntries = false
 
-    /// Maps the table lazily, so that untouched pages use no memory.
+    /// Allocates the table with `mmap`, so that untouched pages use no memory.
     init() {
         let size = Self.setCount * (MemoryLayout<Bucket>.stride + Self.waysPerSet * Self.maxKeyLength)
         guard let memory = mmap(nil, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),

@@ -35,7 +35,7 @@ package final class RequestWatch: Sendable {
         let place = count <= RequestSample.maxSize ? 0 : Int(exchange.worker.random.next() % UInt64(count))
         guard place < RequestSample.maxSize else { return }
         let record = RequestRecord(exchange, reason, microseconds: microseconds)
-        // The lock is only ever held to move a record.
+        // The lock is held only to store the prebuilt record, so it barely blocks the event loop.
         self.sample.withLock { if $0.count < RequestSample.maxSize { $0.append(record) } else { $0[place] = record } }
     }
 

@@ -4,7 +4,7 @@ import Statistics
 /// One event loop's connection and byte counts for one TCP listener and backend.
 final class StreamCounter {
     let pool: String
-    /// Nil for the total of all removed backends.
+    /// The counted backend, or nil if this counter totals all removed backends.
     let backend: SharedBackend?
     /// The number of open connections.
     var openConnections = 0
@@ -81,7 +81,7 @@ struct StreamTotals: Sendable {
         var backend: String
     }
 
-    /// Counts of one listener at one backend.
+    /// TCP connection and byte counts for one listener and backend.
     struct Counts: Sendable {
         var openConnections = 0
         var totalConnections: UInt64 = 0

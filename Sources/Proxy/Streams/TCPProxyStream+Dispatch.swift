@@ -25,10 +25,10 @@ extension TCPProxyStream {
         self.assignPool(self.listener.pools[index], now: now)
     }
 
-    /// Looks for a backend in a pool.
+    /// Assigns the TCP stream to a pool and starts backend selection.
     private func assignPool(_ pool: LoopPool, now: UInt64) {
         self.pool = pool
-        // A stream is hashed by its client's address, whatever the pool's `hash_key` is, since it has nothing else.
+        // TCP streams always hash the client's address, regardless of the pool's `hash_key`.
         let isHashed = if case .none = pool.settings.hashKey { false } else { true }
         self.hashKey = isHashed ? HashKeySource.clientKey(self.clientInfo.address) : 0
         self.dispatch(pool, now: now)
@@ -179,7 +179,7 @@ extension TCPProxyStream {
     func connected(_ upstream: TCPStreamSide, now: UInt64) {
         guard self.upstream === upstream, let client = self.client, let pool = self.pool, let backend = self.backend
         else { return }
-        // The backend has left the pool, or its streams were ended, while this one was still connecting.
+        // The backend was removed, or its TCP streams were closed, while this stream was connecting.
         guard !pool.shouldCloseStreams(at: backend) else {
             self.detachUpstream()
             self.backendFailed(.backendWithdrawn, now: now)

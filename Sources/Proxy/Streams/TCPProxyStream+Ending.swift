@@ -8,7 +8,9 @@ import Routing
 extension TCPProxyStream {
     /// How long one side may keep sending after the other has closed; the same as an HTTP lingering close.
     private static let lingerTime: UInt64 = 5_000_000_000
-    /// Activity is polled this often per idle timeout, so that forwarding never reads the clock.
+    /// The number of activity checks per idle timeout.
+    ///
+    /// Polling avoids reading the clock while forwarding.
     private static let checksPerIdleTimeout = 4
 
     // MARK: Idle timeout

@@ -7,7 +7,8 @@ import NIOCore
 import NIOSSL
 import Routing
 
-/// The preamble of a TCP stream: a PROXY header, the ClientHello if routing needs it, and the TLS handshake.
+/// The steps before a TCP stream is routed (its preamble): a PROXY header, the ClientHello if routing needs it, and the
+/// TLS handshake.
 extension TCPProxyStream {
     /// Serves a client connection that has no delegate yet, once it opens.
     ///
@@ -72,8 +73,8 @@ extension TCPProxyStream {
 
     // MARK: Preamble
 
-    /// Handles bytes while the sides are not joined: the client's are parsed or buffered, and the backend's are
-    /// dropped.
+    /// Handles bytes that arrive while the stream is not forwarding: client bytes are parsed or buffered, and backend
+    /// bytes are dropped.
     func received(_ bytes: ByteBuffer, from side: TCPStreamStateMachine.Side) {
         guard side == .client, self.stateMachine.phase != .open, self.stateMachine.phase != .finished else { return }
         if self.pendingInput == nil {

@@ -29,7 +29,7 @@ struct TCPStreamStateMachine {
         ///
         /// Can transition to ``pickingBackend`` until the first byte, and to ``finished``.
         case open
-        /// Nothing is forwarded any more.
+        /// The stream has ended, and no more bytes are forwarded.
         case finished
     }
 
@@ -120,10 +120,10 @@ struct TCPStreamStateMachine {
         case (true, true):
             return .none
         case (true, false):
-            // This side had finished sending, and the other may still be reading that data.
+            // The closed connection had finished sending, and the opposite peer may still be reading that data.
             return .linger(side.other)
         case (false, true) where !isBroken:
-            // The close doubles as this side's end of input.
+            // Treat the close as an EOF from this connection.
             self.markInputEnded(of: side)
             return .finish(side.other)
         case (false, _):

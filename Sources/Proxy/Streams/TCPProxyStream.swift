@@ -11,16 +11,16 @@ import Routing
 /// receives. Confined to its event loop.
 final class TCPProxyStream: TimedObject, PoolWaiter {
     enum DeadlinePurpose {
-        /// The next preamble step.
+        /// The deadline for the next PROXY header, ClientHello or TLS handshake step.
         case preamble
         case queue
-        /// The connection to a backend, its handshake included.
+        /// The deadline for connecting to a backend, including the TLS handshake.
         case connecting
-        /// The client's first bytes, which the final ACK to the backend waits for.
+        /// The deadline for the client's first bytes, after which the delayed ACK is sent to the backend.
         case firstBytes
-        /// The next check for activity.
+        /// The time of the next idle timeout check.
         case idleCheck
-        /// The close of the remaining side after the other has closed.
+        /// The deadline for the remaining connection to close after the other has closed.
         case lingering
     }
 
@@ -36,8 +36,8 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     var stateMachine = TCPStreamStateMachine()
     var deadlinePurpose = DeadlinePurpose.preamble
 
-    // The client.
-    /// Nil before the connection is made and once it is gone.
+    // Client state.
+    /// The client connection, or nil before it is attached and after it closes.
     var client: TCPStreamSide?
     var pendingSteps: [PreambleStep] = []
     /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
@@ -55,10 +55,10 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// half-closed.
     var pendingInput: ByteBuffer?
 
-    // The backend.
+    // Backend state.
     var pool: LoopPool?
     var backend: LoopBackend?
-    /// The stream's slot at ``backend``, if any.
+    /// The lease that counts this stream as in flight at ``backend``, if any.
     var lease: Lease?
     var upstream: TCPStreamSide?
     /// The backend addresses being tried; nil once connecting has succeeded or failed.
@@ -74,7 +74,7 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// The bytes still queued for both sides at the last check.
     var unsentBytes = 0
 
-    // Links of the worker's list of streams and of the pool's queue.
+    // Intrusive list links for the worker's stream list and the pool's wait queue.
     var nextStream: TCPProxyStream?
     unowned(unsafe) var previousStream: TCPProxyStream?
     var isWaiting = false
@@ -122,7 +122,7 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
 
     // MARK: Time
 
-    /// Sets the only deadline.
+    /// Sets the stream's timeout, replacing any previous one.
     func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
         self.deadlinePurpose = deadlinePurpose
         self.worker.timers.set(self, now: now, after: nanoseconds)

@@ -18,7 +18,7 @@ struct TCPStreamRecord {
     var failedAttempts = ""
     /// Why the stream ended prematurely, or nil after a clean close.
     var reason: LocalResponseReason?
-    /// Counts for listener and backend; nil while there is no backend.
+    /// The traffic counter for the stream's listener and backend, or nil while it has no backend.
     var counter: StreamCounter?
     /// Whether the stream has been recorded in metrics and the log.
     var isRecorded = false

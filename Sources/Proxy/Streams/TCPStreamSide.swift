@@ -11,7 +11,7 @@ import NIOSSL
 /// Confined to its event loop.
 final class TCPStreamSide: ConnectionDelegate {
     let side: TCPStreamStateMachine.Side
-    /// Nil without TLS.
+    /// The connection's TLS state, or nil for plaintext.
     let tls: TLSConnectionState?
     let connection: Connection
     /// The error that closed the connection, if any.
@@ -79,7 +79,7 @@ final class TCPStreamSide: ConnectionDelegate {
         self.readMore()
     }
 
-    /// Reads as long as the bytes can be passed on.
+    /// Requests another read unless back-pressure applies.
     func readMore() {
         let isWanted = self.otherSide.map(\.connection.isWritable) ?? self.stream?.shouldRead(from: self.side) ?? false
         if isWanted { self.connection.read() }
@@ -90,12 +90,12 @@ final class TCPStreamSide: ConnectionDelegate {
     func becameWritable() { self.otherSide?.readMore() }
 
     func outputBroke() {
-        // If there is another side, it still gets what this one has sent.
+        // Stay open while forwarding, so that data already sent by this peer still reaches the opposite connection.
         if self.otherSide == nil { self.connection.close() }
     }
 
     func connectionEnded(_ error: (any Error)?) {
-        // An end without TLS's close_notify counts as an orderly end.
+        // Treat a TLS shutdown without close_notify as a clean close.
         if self.tls?.isEstablished == true, case NIOSSLError.uncleanShutdown? = error as? NIOSSLError {
             self.failure = nil
         } else {

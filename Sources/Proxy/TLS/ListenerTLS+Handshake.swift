@@ -15,9 +15,9 @@ extension ListenerTLS {
     private static func alert(_ description: UInt8) -> ByteBuffer {
         ByteBuffer(bytes: [21, 3, 3, 0, 2, 2, description])
     }
-    /// No common protocol (RFC 7301 section 3.2).
+    /// The TLS alert sent when ALPN finds no common protocol (RFC 7301 section 3.2).
     private static let noApplicationProtocol: UInt8 = 120
-    /// No certificate for the name that the client asks for (RFC 6066 section 3).
+    /// The TLS alert sent when no certificate matches the SNI name (RFC 6066 section 3).
     private static let unrecognizedName: UInt8 = 112
 
     /// Appends a connection's TLS handlers to the pipeline.

@@ -69,7 +69,7 @@ extension ProxyServer {
         _ logger: Logger
     ) {
         let now = Int(time(nil))
-        // Listeners and pools may have files in common.
+        // Deduplicate the warnings, since listeners and pools may share certificate files.
         let notices = Set(files.flatMap { $0.expiryNotices(at: now) }).sorted()
         for notice in logged.withLockedValue({ $0.reasonsToLog(notices, at: now) }) {
             logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])

@@ -6,7 +6,7 @@ struct LoopSpans {
     private static let batchSize = 65_536
 
     private var batch = SpanBatch()
-    /// Nil in tests.
+    /// The exporter that receives span batches, or nil in tests.
     var exporter: SpanExporter?
 
     /// Calls `end` to write a finished span into the batch.

@@ -16,7 +16,7 @@ final class SpanExporter: Sendable {
         var lastLogged = LoggedState()
     }
 
-    /// The state at the last log message.
+    /// The exporter's status at the time of the last log message.
     private struct LoggedState {
         var errorMessage: String?
         var lostSpanCount: UInt64 = 0

@@ -11,7 +11,7 @@ final class TraceSettings: Sendable {
     /// The request header that forces sampling on or off, if any.
     private let samplingHeader: RequestHeaderLookup?
 
-    /// Nil for a listener whose requests have no spans.
+    /// Compiles the listener's tracing settings, or returns nil if tracing is disabled.
     init?(_ listener: Listener) {
         guard let sample = listener.sample else { return nil }
         self.sampler = SpanSampler(share: sample.ratePerMillion ?? SpanSampler.rateScale)

@@ -10,15 +10,19 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// The pool that keeps this connection when it is idle.
     let pool: LoopPool
     let backend: LoopBackend
-    /// The backend's generation when the connection was made.
+    /// The backend's generation at connect time.
+    ///
+    /// The connection is not reused once the generation changes.
     let generation: UInt32
-    /// Nil for a plaintext backend.
+    /// The connection's TLS state, or nil for a plaintext backend.
     let tls: TLSConnectionState?
     /// The SNI host that this connection is dedicated to, or nil if it serves all.
     let host: String?
     /// The underlying transport; nil before connecting and after closing.
     private(set) var connection: Connection?
-    /// The state of connecting; nil once the connection is established, and for a stream of HTTP/2.
+    /// The connect attempt in progress.
+    ///
+    /// Nil once the connection is established, and for an HTTP/2 stream.
     var connectAttempt: ConnectAttempt?
     /// The exchange using this connection; nil while it is idle or abandoned.
     var exchange: Exchange?
@@ -49,7 +53,9 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     private var allowsHalfClosure = false
     /// Drains a discarded response.
     private var drainer: ResponseDrainer?
-    /// A more precise error than the close reports, if any.
+    /// The underlying connection error, if known.
+    ///
+    /// It takes precedence over the error reported on close.
     var lastError: (any Error)?
 
     init(pool: LoopPool, backend: LoopBackend, tls: TLSConnectionState? = nil, host: String? = nil) {
@@ -164,10 +170,10 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.connection?.endOutput()
     }
 
-    /// Lets the backend end its sending direction and still receive, as it may in a tunnel.
+    /// Keeps the connection writable after the backend half-closes, as tunnels require.
     func allowHalfClosure() { self.allowsHalfClosure = true }
 
-    /// Resumes reading if that was paused, when the exchange can take bytes again.
+    /// Resumes paused backend reads once the exchange can accept more data.
     func resumeReading() {
         guard self.isReadPaused else { return }
         self.isReadPaused = false

@@ -2,7 +2,7 @@ import Statistics
 
 /// The counters of one UDP listener on one event loop.
 struct DatagramMetrics: Sendable {
-    /// Datagrams in one direction, and their bytes.
+    /// Datagram and byte counters for one direction of traffic.
     struct DirectionCounters: Sendable {
         var datagrams: UInt64 = 0
         var bytes: UInt64 = 0

@@ -40,9 +40,9 @@ enum DatagramDropReason: UInt8, CaseIterable, Sendable {
     case backendSendFailed
     /// Sending to the client failed.
     case clientSendFailed
-    /// No route matches its client.
+    /// No route matches the datagram's source address.
     case noRoute
-    /// New sessions come faster than the listener's `rate_limit`.
+    /// The rate of new sessions exceeds the listener's `rate_limit`.
     case rateLimited
     /// The client has as many sessions as the listener's `client_limit`.
     case clientLimit

@@ -6,7 +6,7 @@ import Routing
 struct UDPSessionSettings: Sendable {
     /// The routes, each with the index of its pool.
     private let routes: [(client: ClientCondition?, pool: Int)]
-    /// Nanoseconds of silence that end a session.
+    /// The session idle timeout in nanoseconds.
     let idleTimeout: UInt64
     /// The maximum number of concurrent sessions, split equally between event loops.
     let maxSessions: Int
@@ -15,7 +15,7 @@ struct UDPSessionSettings: Sendable {
     /// If nil, only the idle timeout ends a session.
     let responsesPerRequest: Int?
 
-    /// Nil for a listener of another protocol.
+    /// Compiles the listener's session settings, or returns nil if it is not a UDP listener.
     init?(_ listener: Listener) {
         guard let sessions = listener.sessions else { return nil }
         self.routes = listener.routes.compactMap { route in

@@ -5,7 +5,7 @@
 ///
 /// The list is intrusive and does not own the sessions, which must be removed before they are deallocated.
 struct UnverifiedSessionQueue {
-    /// The oldest session, which is replaced next.
+    /// The oldest unverified session, which is the next to be evicted.
     private(set) unowned(unsafe) var first: DatagramSession?
     private unowned(unsafe) var last: DatagramSession?
 

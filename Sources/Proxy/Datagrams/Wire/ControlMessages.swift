@@ -58,7 +58,7 @@ struct ControlMessages {
         let size = isIPv6 ? 20 : 12
         let (level, type) = isIPv6 ? (CInt(IPPROTO_IPV6), IPV6_PKTINFO) : (CInt(IPPROTO_IP), IP_PKTINFO)
         let data = Self.writeHeader(level: level, type: type, size: size, at: pointer)
-        // The interface stays 0, so that the routing table decides.
+        // Leave the interface index at 0 so that the routing table selects the outgoing interface.
         data.initializeMemory(as: UInt8.self, repeating: 0, count: size)
         if isIPv6 { localAddress.write(to: data, count: 16) } else { localAddress.write(to: data + 4, count: 4) }
         return Self.alignedLength(Self.headerSize + size)

@@ -14,7 +14,7 @@ struct DatagramReplySocket {
 
 /// The contents of one slot: a datagram, or several coalesced by UDP GRO.
 struct ReceivedDatagrams {
-    /// The total size.
+    /// The total payload size of the datagrams in bytes.
     let byteCount: Int
     /// The size of every datagram but the last, or 0 for a single datagram.
     let segmentSize: Int
@@ -140,7 +140,7 @@ final class DatagramBatch {
         )
     }
 
-    /// The bytes in a slot.
+    /// Returns the datagram payload stored in a buffer slot.
     func payload(_ slot: Int, _ arrival: ReceivedDatagrams) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: self.payloadBuffer + slot * Self.slotSize, count: arrival.byteCount)
     }

@@ -30,7 +30,7 @@ enum DatagramSocket {
             throw ListeningSocket.Failure(address: endpoint.text, call: "UDP needs an IP address", errno: EINVAL)
         }
         let wanted = try SocketAddress(ipAddress: host, port: port)
-        // First without `SO_REUSEPORT`: with it the kernel might choose a port that other sockets share already.
+        // Bind without `SO_REUSEPORT` first, or the kernel might assign a port that other sockets already share.
         let (socket, isFreeBound): (CInt, Bool)
         do {
             (socket, isFreeBound) = try self.bind(wanted, isShared: false)
@@ -53,7 +53,7 @@ enum DatagramSocket {
         return ListeningSocket(descriptor: socket, localAddress: address, unlinkPath: nil)
     }
 
-    /// Opens a socket that receives its share of an address's datagrams from now on.
+    /// Opens a `SO_REUSEPORT` socket, which immediately starts receiving datagrams for the address.
     ///
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress) throws -> CInt {
@@ -98,7 +98,7 @@ enum DatagramSocket {
         let socket = self.makeSocket(address)
         guard socket >= 0 else { throw ListeningSocket.Failure(address: text, call: "socket", errno: errno) }
         if isShared { self.setOption(SO_REUSEPORT, to: 1, on: socket) }
-        // `[::]` takes IPv4 too, whatever the host's net.ipv6.bindv6only is.
+        // Make `[::]` dual-stack regardless of the net.ipv6.bindv6only sysctl.
         if case .v6 = address { self.setOption(IPV6_V6ONLY, to: 0, level: CInt(IPPROTO_IPV6), on: socket) }
         var isFreeBound = false
         guard ListeningSocket.bind(socket, to: address, isFreeBound: &isFreeBound) == 0 else {

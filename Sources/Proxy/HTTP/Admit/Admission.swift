@@ -13,7 +13,7 @@ enum Admission {
         var deferredLimits: [RequestLimit] = []
         /// The slots that the request holds until it ends, even if it is rejected.
         var concurrencySlots = RequestSlots()
-        /// The client as identified by each `ban` rule.
+        /// The client's key for each `ban` rule that may count this request.
         var banCandidates: [BanCandidate] = []
     }
 
@@ -60,7 +60,7 @@ enum Admission {
             switch limit {
             case .rate(let limiter):
                 guard let wait = limiter.takeTokenOrDelay(for: request, now: now) else { continue }
-                // Round up to whole seconds, since a client that retries early is rejected again.
+                // Round `Retry-After` up to whole seconds, since a client that retries early is rejected again.
                 verdict.rejection = RequestRejection(.rateLimited, retryAfter: Int(clamping: wait / 1_000_000_000 + 1))
             case .clients(let limiter):
                 guard !isLocalCommand else { continue }
@@ -135,7 +135,7 @@ extension Exchange {
         -> Admission.Verdict
     {
         let (connection, listener) = (self.connection, self.connection.listener)
-        // A limit's key may be looked up in a map.
+        // Reset the map lookup budget, because computing a limit's key may evaluate a map.
         listener.maps?.budget.reset()
         let verdict = Admission.check(
             listenerLimits,

@@ -8,7 +8,7 @@ final class ListenerRequestLimits: Sendable {
     /// The listener's and the node's limits on concurrent requests.
     let concurrencyCounters: [SlotCounter]
 
-    /// Nil when there is no limit.
+    /// Returns nil if the listener has no request limits and no concurrency limits.
     init?(limits: [RequestLimit], concurrencyCounters: [SlotCounter]) {
         guard !limits.isEmpty || !concurrencyCounters.isEmpty else { return nil }
         self.limits = limits

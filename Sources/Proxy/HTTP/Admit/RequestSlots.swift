@@ -14,7 +14,7 @@ struct RequestSlots {
 
     var isEmpty: Bool { self.heldCounters.isEmpty && self.clientSlot == nil }
 
-    /// Acquires a slot in a limit; false when there is none.
+    /// Acquires a slot in a concurrency limit, or returns false if the limit is reached.
     mutating func acquire(from slots: SlotCounter) -> Bool {
         guard slots.acquire() else { return false }
         self.heldCounters.append(slots)
@@ -30,7 +30,7 @@ struct RequestSlots {
         }
     }
 
-    /// Merges in other slots.
+    /// Takes over the concurrency slots held by `others`.
     mutating func add(_ others: RequestSlots) {
         if self.heldCounters.isEmpty {
             self.heldCounters = others.heldCounters
@@ -44,7 +44,7 @@ struct RequestSlots {
     /// Whether the request holds a slot in this limit.
     func contains(_ slots: SlotCounter) -> Bool { self.heldCounters.contains { $0 === slots } }
 
-    /// Releases the slot in a limit, if there is one.
+    /// Releases the request's slot in the given concurrency limit, if it holds one.
     mutating func release(_ slots: SlotCounter) {
         guard let index = self.heldCounters.firstIndex(where: { $0 === slots }) else { return }
         self.heldCounters.remove(at: index).release()

@@ -21,7 +21,7 @@ final class FileBody: @unchecked Sendable {
     /// The offset up to which the file has been read into the page cache.
     private var prefetchedEnd = 0
     private(set) var awaitsDisk = false
-    /// Nil until the response starts.
+    /// The exchange that is sending this file, or nil until the response starts.
     private var exchange: Exchange?
 
     init(_ file: OpenFile, _ part: Range<Int>) {

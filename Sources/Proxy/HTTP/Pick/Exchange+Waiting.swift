@@ -154,7 +154,7 @@ extension Exchange {
         }
     }
 
-    /// The error to report if the wait times out.
+    /// The error to report if the request times out while queued for a backend.
     var waitTimeoutReason: LocalResponseReason {
         self.awaitsRecovery ? self.extras?.recoveryWait?.reason ?? .noBackend : .queueTimeout
     }

@@ -102,7 +102,7 @@ final class SessionAffinity {
 
     /// Adds the sticky cookie to the response head at `start`, unless the client already has it.
     func addCookie(at backend: LoopBackend?, to output: inout ByteBuffer, from start: Int, pool: LoopPool) {
-        // A backend that has left the pool gets no more sessions.
+        // Do not issue a sticky cookie for a backend that was removed from the pool.
         guard let table = pool.backendList.sticky, let index = backend?.index else { return }
         let isStickyBackend = self.stickyBackend === backend
         pool.metrics.countSession(isStickyBackend ? .kept : self.cookies.result)

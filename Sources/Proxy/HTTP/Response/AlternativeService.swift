@@ -17,7 +17,7 @@ enum AlternativeService {
 
     /// Appends the header to the head at the end of the buffer.
     static func add(port: UInt16, to head: inout ByteBuffer) {
-        // The line is inserted before the empty line at the head's end.
+        // Insert `Alt-Svc` before the empty line that ends the head.
         head.moveWriterIndex(to: head.writerIndex - 2)
         head.writeStaticString("Alt-Svc: h3=\":")
         head.writeString(String(port))

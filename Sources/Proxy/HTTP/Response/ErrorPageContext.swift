@@ -31,7 +31,7 @@ extension Exchange {
             var requestID = self.extras?.renderedTemplates?.requestID ?? ""
             if requestID.isEmpty, pages.variables.contains(.requestID) {
                 requestID = RequestID.make(for: self.requestView(raw))
-                // Use the same ID in the access log.
+                // Store the request ID so that the error page and the access log agree.
                 let extras = self.ensureExtras()
                 extras.renderedTemplates = extras.renderedTemplates ?? RouteTemplates.Expansion()
                 extras.renderedTemplates?.requestID = requestID

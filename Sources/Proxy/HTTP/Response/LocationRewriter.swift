@@ -49,7 +49,7 @@ enum LocationRewriter {
 }
 
 extension Endpoint {
-    /// Nil for a Unix socket.
+    /// The endpoint's port, or nil for a Unix socket.
     fileprivate var port: Int? {
         switch self {
         case .ip(_, let port), .host(_, let port): port

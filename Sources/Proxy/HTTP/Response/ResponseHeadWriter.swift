@@ -98,7 +98,7 @@ enum ResponseHeadWriter {
     /// Adds `Date` to a response that lacks it (RFC 9110 section 6.6.1).
     private static func addDate(of exchange: Exchange, to head: inout ByteBuffer) {
         guard self.headerEdits(for: exchange)?.modifiesDate != true else { return }
-        // The line is inserted before the empty line at the head's end.
+        // Insert `Date` before the empty line that ends the head.
         head.moveWriterIndex(to: head.writerIndex - 2)
         head.writeStaticString("Date: ")
         head.writeString(exchange.worker.httpDate())

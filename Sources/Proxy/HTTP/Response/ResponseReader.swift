@@ -24,7 +24,7 @@ enum ResponseReader {
         case replaced(lines: [UInt8])
         /// The response is valid, but the client cannot use it.
         case unusable(LocalResponseReason)
-        /// The response is malformed beyond repair.
+        /// The response is malformed even under lenient parsing.
         case invalid(InvalidResponseError)
     }
 
@@ -46,7 +46,7 @@ enum ResponseReader {
     /// Processes as many of the backend's bytes as possible.
     static func read(_ exchange: Exchange, _ bytes: inout ByteBuffer, pool: LoopPool, now: UInt64) -> Outcome {
         if var tail = exchange.attempt?.unparsedBytes.take() {
-            // Otherwise the buffer would grow to the size of the whole response.
+            // Compact the buffer, or it would grow to the size of the whole response.
             tail.discardReadBytes()
             tail.writeBuffer(&bytes)
             bytes = tail

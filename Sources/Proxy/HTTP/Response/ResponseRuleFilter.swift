@@ -11,7 +11,7 @@ enum ResponseRuleFilter {
     static func rewrittenHead(of exchange: Exchange, _ rules: ResponsePolicy?, _ raw: UnsafeRawBufferPointer)
         -> [UInt8]?
     {
-        // gRPC has its own status codes.
+        // Skip `response_rules` for gRPC, which does not use HTTP status codes for its results.
         guard let changes = rules?.responseRules, exchange.connection.stream?.isGRPC != true else { return nil }
         let (parser, budget) = (exchange.parser, exchange.worker.matchBudget)
         budget.reset()

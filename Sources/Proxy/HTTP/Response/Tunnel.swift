@@ -106,7 +106,7 @@ extension Exchange {
         self.record.status = 101
         self.record.responseStartedAt = now
         if let backend = self.backend { pool.recordSuccess(backend: backend) }
-        // Counted now and not at the end, which may be days away.
+        // Count the 101 response now, because the tunnel may stay open for days.
         pool.metrics.countResponse(status: 101)
         pool.metrics.duration.record(nanoseconds: now &- self.record.startedAt)
         self.connection.listener.metrics.openTunnels += 1

@@ -62,7 +62,7 @@ enum RequestWriter {
         }
     }
 
-    /// Calls a closure with the changes that the parsed request's head gets on its way to a backend.
+    /// Calls a closure with the rewrite to apply to the request head before it is forwarded.
     private static func withRewrite(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,

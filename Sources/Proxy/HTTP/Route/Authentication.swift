@@ -238,7 +238,7 @@ extension Exchange {
 
 /// A request that is suspended until authentication completes.
 final class SuspendedAuthRequest: SuspendedRequest, @unchecked Sendable {
-    /// Nil for an OIDC callback or logout.
+    /// The route that requires authentication, or nil for an OIDC callback or logout.
     let route: ProtectedRoute?
     /// The pending verification.
     let lookup: Authentication.LookupResult

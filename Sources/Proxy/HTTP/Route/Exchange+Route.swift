@@ -88,7 +88,8 @@ extension Exchange {
         return .pool(forwarding)
     }
 
-    /// An evenly distributed number for a split between pools: random, or a hash of the split's key.
+    /// Returns the uniformly distributed value that selects a pool in a traffic split: random, or a hash of the split
+    /// key.
     private func splitNumber(
         _ split: WeightedSplit,
         _ raw: UnsafeRawBufferPointer
@@ -224,6 +225,6 @@ struct ProtectedRoute {
     let access: RouteAccessPolicy
     /// The pools that the route's indices refer to, retained across a reload.
     let pools: [LoopPool]
-    /// See ``Admission/Verdict/deferredLimits``.
+    /// The limits to check after authentication, because their key depends on the client's identity.
     let deferredLimits: [RequestLimit]
 }

@@ -13,7 +13,7 @@ enum HopLimits {
     enum Verdict {
         /// Forward the request with this `Max-Forwards` value, if it has one.
         case forwarded(left: UInt64?)
-        /// The request has already passed through here.
+        /// The request carries this proxy's loop detection token, so it is in a forwarding loop.
         case loopDetected
         /// `Max-Forwards` is 0, so this node responds.
         case finalRecipient(RouteResponse)

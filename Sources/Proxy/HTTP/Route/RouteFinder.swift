@@ -55,7 +55,7 @@ struct RoutingContext {
     let body: RequestBodyView
     /// The routing budget already spent; see ``MatchBudget/used``.
     var spentBudget: Int64 = 0
-    /// See ``Admission/Verdict/deferredLimits``.
+    /// The limits to check after authentication, because their key depends on the client's identity.
     var deferredLimits: [RequestLimit] = []
 }
 
@@ -71,13 +71,13 @@ enum RequestDestination {
     case rejection(RequestRejection)
     /// An error response, because no route applies.
     case unrouted(LocalResponseReason)
-    /// Not known yet; see ``ExchangeExtras/suspension``.
+    /// The destination is undecided because the request is suspended; see ``ExchangeExtras/suspension``.
     case suspended
 }
 
 /// Options for a request that is forwarded to a backend.
 struct ForwardingOptions {
-    /// The pool that receives a copy, if any.
+    /// The mirror pool that receives a copy of the request, if any.
     var mirror: MirrorTarget?
     /// Whether the request has a traffic split cookie, which is not forwarded.
     var hasSplitCookie = false

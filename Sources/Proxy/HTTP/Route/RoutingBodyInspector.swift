@@ -12,7 +12,7 @@ struct RoutingBodyInspector {
         case complete
         /// The body exceeds the inspection limit of every route.
         case tooLong
-        /// The framing is broken.
+        /// The request body's chunked framing is invalid.
         case failed
     }
 
@@ -27,14 +27,14 @@ struct RoutingBodyInspector {
     let maxPayloadBytes: Int
     /// The routing budget already spent on the head; see ``MatchBudget/used``.
     let routingCost: Int64
-    /// See ``Admission/Verdict/deferredLimits``.
+    /// The limits to check after authentication, because their key depends on the client's identity.
     var deferredLimits: [RequestLimit] = []
     /// Whether the client waits for 100 (Continue), which this node sends.
     var handlesExpect = false
     /// The body so far, without its framing.
     private(set) var payload = ByteBuffer()
     private var reader: BodyReader
-    /// Bytes on the wire that were read so far.
+    /// The number of body bytes scanned so far, including chunked framing.
     private(set) var scannedBytes = 0
 
     init(head: ByteBuffer, headLimits: HeadLimits, framing: RequestFraming, maxPayloadBytes: Int, routingCost: Int64) {

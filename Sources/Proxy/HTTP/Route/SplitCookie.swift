@@ -1,11 +1,11 @@
 import HTTPWire
 import Routing
 
-/// The cookie that keeps a client in one pool of a traffic split if it was assigned before it had the split's key.
+/// The cookie that pins a client to one pool of a traffic split when its first request lacks the split key.
 ///
-/// A session's first request has no session cookie yet, but only that pool knows the session. The cookie holds the
-/// drawn number rather than a pool, so weight changes move these clients like any others. It is not forwarded to
-/// backends.
+/// A session's first request has no session cookie yet, and only the pool that serves it knows the session. The cookie
+/// stores the random split value rather than a pool, so weight changes move these clients like any others. It is not
+/// forwarded to backends.
 enum SplitCookie {
     private static let name: StaticString = "apus-split"
     private static let maxAge = 365 * 86_400

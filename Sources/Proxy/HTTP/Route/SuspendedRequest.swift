@@ -17,7 +17,9 @@ class SuspendedRequest: @unchecked Sendable {
         self.headLimits = exchange.connection.listener.settings.headLimits
     }
 
-    /// False if the client has disconnected, in which case the exchange may have been reused.
+    /// Whether the request is still suspended.
+    ///
+    /// False if the client has disconnected, after which the exchange may be reused.
     final var isWaiting: Bool { self.exchange.extras?.suspension?.request === self }
 
     final var bufferedBytes: Int { self.head.readableBytes }
@@ -42,7 +44,7 @@ class SuspendedRequest: @unchecked Sendable {
         exchange.worker.matchBudget.reset()
         let destination = self.withView { decide(exchange, $0.bytes) }
         exchange.start(destination, now: now)
-        // Forwards what has arrived of the body meanwhile.
+        // Forward the body bytes that arrived while the request was suspended.
         if connection.exchange === exchange, exchange.stateMachine.request == .receivingBody {
             connection.processStalledInput()
         }
@@ -55,7 +57,7 @@ extension Exchange {
     /// Waits for the request body, first sending 100 Continue if the client expects it.
     func awaitBody(sendContinue: Bool, now: UInt64) {
         self.connection.setDeadline(.exchange, now: now, after: self.bodyTimeout)
-        // A client that has sent some of the body does not wait.
+        // Skip 100 Continue if the client has already started sending the body.
         guard sendContinue, self.connection.input.bytes == nil else { return }
         self.write(Self.continueHead)
         self.connection.flush()

@@ -167,7 +167,7 @@ enum Failover {
         else { return .wait }
         self.abandonBackend(exchange, exchangePool, after: .connection(.backendDown))
         if exchangePool !== pool {
-            // The exchange began before a reload, in the former pool.
+            // A reload has replaced the pool in which the exchange began.
             exchange.changePool(to: pool)
             exchange.triedBackends.insert(failed)
         }

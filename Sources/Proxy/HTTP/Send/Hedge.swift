@@ -45,7 +45,7 @@ enum Hedge {
             return false
         case .wins:
             if isEarlier { self.restoreEarlierAttempt(exchange) } else { self.cancelEarlierAttempt(of: exchange) }
-            // There is no deadline yet if the other attempt was still connecting.
+            // Set the response timeout, which is unset if the losing attempt was still connecting.
             exchange.setDeadline(pool, now: now)
             return true
         case .retriable(let length):
@@ -161,7 +161,7 @@ enum Hedge {
         return false
     }
 
-    /// Makes the earlier attempt the only one.
+    /// Ends hedging and makes the first attempt the exchange's current attempt again.
     private static func restoreEarlierAttempt(_ exchange: Exchange) {
         guard let extras = exchange.extras, let earlier = extras.earlierAttempt.take() else { return }
         exchange.releaseBackends()

@@ -70,7 +70,7 @@ enum Mirroring {
 
 /// Where a route sends copies of its requests.
 struct MirrorTarget {
-    /// The pool as it was when the route was found.
+    /// The mirror pool, captured when the route matched.
     let pool: LoopPool
     /// The percentage of requests to mirror, 1 to 100.
     let percent: Int

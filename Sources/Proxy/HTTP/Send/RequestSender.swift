@@ -70,7 +70,7 @@ extension Exchange {
         if let head = self.requestHead, self.stateMachine.request == .complete, self.replayBody == nil {
             upstream.send(head)
         } else {
-            // A head with a body is sent together with what has arrived of the body.
+            // Queue the head without flushing, so that it is sent together with the buffered body bytes.
             if let head = self.requestHead { upstream.enqueue(head) }
             if let body = self.replayBody { upstream.enqueue(body) }
             self.attempt?.needsFlush = upstream.needsFlush

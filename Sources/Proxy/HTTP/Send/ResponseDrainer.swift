@@ -14,7 +14,7 @@ final class ResponseDrainer {
     static let timeout: UInt64 = 5_000_000_000
 
     private var body: BodyReader
-    /// An incomplete line between two chunks.
+    /// An incomplete framing line of a chunked response body.
     private var partialLine = ByteBuffer()
 
     /// Returns nil if the connection is not keep-alive or the body is too large.

@@ -10,10 +10,10 @@ struct RetryBudget {
 
     private let percent: UInt64?
     private let minimum: UInt64
-    /// Requests by second, modulo the window.
+    /// A ring buffer of request counts, with one entry per second of the window.
     private var requestsBySecond = Self.emptyWindow
     private var retriesBySecond = Self.emptyWindow
-    /// The last second that was seen.
+    /// The most recent second of monotonic time that the window covers.
     private var latestSecond: UInt64 = 0
 
     /// Creates a budget.
@@ -61,10 +61,10 @@ struct RetryBudget {
 }
 
 extension RetryBudget {
-    /// The minimum per pool, as in Finagle and Linkerd.
+    /// The retries per second that a pool allows regardless of traffic, as in Finagle and Linkerd.
     private static let minRetriesPerSecond = 10
 
-    /// One event loop's part of a pool's budget.
+    /// Creates one event loop's share of a pool's retry budget.
     init(percent: Int?, loops: Int) {
         self.init(percent: percent, minimum: max(1, Self.minRetriesPerSecond * Self.windowSeconds / loops))
     }

@@ -32,7 +32,7 @@ enum RetryHandler {
         guard self.policy(for: exchange, pool) != nil else { return true }
         let extras = exchange.ensureExtras()
         let slots = pool.shared.retrySlots
-        // One slot in the limit lasts for all retries of a request.
+        // A request holds a single slot in the retry concurrency limit for all of its retries.
         let isHeld = extras.concurrencySlots.contains(slots)
         guard isHeld || slots.hasFreeSlot, pool.retryBudget.tryWithdraw(now: now),
             isHeld || extras.concurrencySlots.acquire(from: slots)

@@ -22,7 +22,7 @@ enum UpstreamProxyProtocol {
         return route
     }
 
-    /// Notes that a pool may keep connections for a client, as long as the client's own connection lasts.
+    /// Records that a pool may hold keep-alive connections dedicated to a client until that client disconnects.
     private static func register(
         _ route: ProxyProtocolHeader.AddressPair,
         of client: ClientConnection,

@@ -29,7 +29,9 @@ final class PacketSender: SocketSource {
 
     /// Scratch space for the next packet.
     let buffer = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.maxSize, alignment: 16)
-    /// Separate from the receive batch, whose slots are in use while replies are written.
+    /// The send buffers.
+    ///
+    /// They are separate from the receive buffers, which are in use while replies are written.
     private let batch = DatagramBatch()
     private unowned(unsafe) let loop: SocketLoop
     private var gsoBatch: GSOBatch?
@@ -72,7 +74,7 @@ final class PacketSender: SocketSource {
         self.batch.enqueueResponse(gsoBatch.slot, packets, to: gsoBatch.path, ecn: gsoBatch.ecn)
     }
 
-    /// Sends all that is queued.
+    /// Sends all queued packets at the end of the event loop iteration.
     override func iterationEnded() {
         self.finishGSOBatch()
         self.batch.flush()

@@ -9,7 +9,7 @@ import Synchronization
 ///
 /// Confined to the event loop of the listener's first dispatcher, unless noted otherwise.
 final class QUICAcceptor: @unchecked Sendable {
-    /// How often other instances' slots are checked.
+    /// The interval for checking which shared sockets other instances own.
     ///
     /// New connections may go to a dead instance for this long.
     private static let slotCheckInterval = TimeAmount.milliseconds(100)
@@ -21,7 +21,7 @@ final class QUICAcceptor: @unchecked Sendable {
     private let dispatcher: ConnectionDispatcher
     private let acceptState: SharedAcceptState
     private let logger: Logger
-    /// The listener's handshakes on this loop when the port was opened.
+    /// The listener's TLS handshake count on this event loop when the HTTP/3 port was opened.
     private var initialHandshakeCount: UInt64 = 0
     private var loggedWarnings: Set<String> = []
     private var isClosed = false

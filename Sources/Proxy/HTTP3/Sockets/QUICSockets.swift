@@ -18,7 +18,7 @@ import Systemd
 final class QUICSockets: Sendable {
     /// The number of slots that a connection ID can encode.
     static let maxSlots = 256
-    /// The most slots that one instance claims.
+    /// The maximum number of UDP sockets (slots) that one instance claims.
     private static let maxClaimedSlots = 16
 
     /// The meaning of a lock.
@@ -30,7 +30,8 @@ final class QUICSockets: Sendable {
     }
 
     private struct State {
-        /// The bytes that this process has locked, which the kernel does not report to it.
+        /// The byte offsets of this process's fcntl locks, tracked here because `F_GETLK` reports only those of other
+        /// processes.
         var lockedBytes: Set<Int> = []
         /// The slots that this process last steered new connections to.
         var steeredSlots: [Int]?
@@ -40,7 +41,7 @@ final class QUICSockets: Sendable {
     let descriptors: [CInt]
     let address: SocketAddress
     let isInherited: Bool
-    /// Whether any datagram has come to this node's slots.
+    /// Whether any of this node's HTTP/3 sockets has received a datagram.
     let hasReceivedPackets = Atomic(false)
     private let state = NIOLockedValueBox(State())
 
@@ -51,7 +52,7 @@ final class QUICSockets: Sendable {
     }
 
     deinit {
-        // Close them together, since the kernel moves the last socket into a closed socket's slot.
+        // Close all sockets together, because closing one changes the socket indices in the `SO_REUSEPORT` group.
         if !self.isInherited { for socket in self.descriptors { close(socket) } }
     }
 
@@ -59,7 +60,7 @@ final class QUICSockets: Sendable {
     ///
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress, count: Int) throws -> QUICSockets {
-        // Another process's sockets would join the `SO_REUSEPORT` group.
+        // Fail if another process has bound the address, since its sockets would share the `SO_REUSEPORT` group.
         try DatagramSocket.checkAddressUnused(address)
         var sockets: [CInt] = []
         do {
@@ -108,7 +109,9 @@ final class QUICSockets: Sendable {
 
     /// A snapshot of slot ownership.
     struct SlotStatus {
-        /// The lowest slot that takes new connections; its owner reads the free ones.
+        /// The lowest socket index that accepts new connections.
+        ///
+        /// Its owner also reads the unowned sockets.
         let firstAcceptingSlot: Int?
         let freeSlots: [Int]
         /// Whether the kernel rejected the steering program.
@@ -125,7 +128,8 @@ final class QUICSockets: Sendable {
             }
             // If no slot is accepting, new connections queue on a free socket for the next instance.
             let steeredSlots = taking.isEmpty ? Array(freeSlots.prefix(1)) : taking
-            // Instances that share the sockets overwrite one another's program, so one of them sets it each time.
+            // Instances that share the sockets overwrite each other's BPF steering program, so one of them reattaches
+            // it at every check.
             let isDue =
                 steeredSlots != state.steeredSlots || taking.first.map(slots.contains) == true && self.isInherited
             state.steeredSlots = steeredSlots
@@ -144,7 +148,9 @@ final class QUICSockets: Sendable {
         return fcntl(self.descriptors[0], F_GETLK, &lock) != 0 || lock.l_type != Int16(F_UNLCK)
     }
 
-    /// False when another process has the lock.
+    /// Acquires or releases a slot's fcntl lock.
+    ///
+    /// Returns false if another process holds it.
     private func setLock(_ kind: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
         let byte = kind.rawValue + slot
         guard state.lockedBytes.contains(byte) != isSet else { return true }

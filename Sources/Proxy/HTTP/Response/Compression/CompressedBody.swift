@@ -11,7 +11,7 @@ final class CompressedBody {
     /// The maximum number of cached bytes written per event loop iteration.
     static let maxCachedChunkSize = 65_536
 
-    /// Nil until there is something to compress.
+    /// The compression encoder, or nil until the first bytes are compressed.
     private var encoder: (any BodyEncoder)?
     /// Whether encoder memory is reserved.
     ///
@@ -19,9 +19,11 @@ final class CompressedBody {
     private var hasEncoderReservation = true
     private let kind: CompressionScheduler.EncoderKind
     private let scheduler: CompressionScheduler
-    /// Nil once the exchange has ended.
+    /// The exchange whose response is being compressed, or nil once it has ended.
     private var exchange: Exchange?
     private var pendingInput: [ByteBuffer] = []
+    /// Tracks this body in the compression cache.
+    ///
     /// Nil if the response is not expected to repeat.
     private var cacheCursor: CompressionCacheCursor?
     /// The unsent part of a cache hit, or nil if the encoder produces the output.
@@ -64,7 +66,7 @@ final class CompressedBody {
         if let encoder = self.encoder.take() { self.scheduler.recycle(encoder, self.kind) }
     }
 
-    /// Whether work remains, which pauses the backend and keeps the exchange open.
+    /// Whether compression work remains, which pauses backend reads and keeps the exchange open.
     var isBusy: Bool { !self.pendingInput.isEmpty || (self.isComplete && !self.isFullyWritten) }
 
     private var isComplete: Bool { self.isInputEnded || self.exchange?.responseBody.isComplete == true }
@@ -94,7 +96,8 @@ final class CompressedBody {
                 return
             }
             if chunk.readableBytes > 0 { self.pendingInput[0] = chunk } else { self.pendingInput.removeFirst() }
-            // Signaling the end with the last bytes saves the encoder from copying them into its window.
+            // Finish the compressed stream in the same call as the last input, which saves the encoder a copy into its
+            // window.
             isEnded = self.pendingInput.isEmpty && self.isComplete
             self.write(part, isEnded ? .end : .more, to: &output)
             self.scheduler.chargeBudget(part.readableBytes, by: self.kind)
@@ -130,7 +133,7 @@ final class CompressedBody {
     private func writeEnd(to output: inout ByteBuffer) {
         output.writeImmutableBuffer(BodyReader.lastChunk)
         self.isFullyWritten = true
-        // Release now, so the next response in this round can reuse the encoder.
+        // Release the encoder now so that the next response in this event loop iteration can reuse it.
         self.releaseEncoder()
     }
 

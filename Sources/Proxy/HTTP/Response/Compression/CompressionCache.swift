@@ -103,7 +103,7 @@ struct CompressionCacheCursor {
     private let key: Int
     private var state: State
 
-    /// Nil where there is nothing to compare with, and nothing to store.
+    /// Returns nil if no body is cached for the key and this response is not to be recorded.
     init?(key: Int, in store: CompressionCache) {
         (self.key, self.store) = (key, store)
         if let body = store.body(at: key) {

@@ -6,7 +6,8 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class CompressionScheduler {
-    /// The budget per iteration at the fastest level, which takes almost a millisecond.
+    /// The bytes that may be compressed per event loop iteration at the fastest level, which takes almost a
+    /// millisecond.
     ///
     /// With a smaller budget, subsequent requests reach the backends one at a time, each causing a wakeup.
     static let maxBytesPerIteration = 262_144
@@ -66,7 +67,7 @@ final class CompressionScheduler {
         return true
     }
 
-    /// Releases a reservation.
+    /// Releases the memory reserved for one encoder.
     func release(_ kind: EncoderKind) { self.reservedBytes -= self.memorySizeByKind[kind] ?? 0 }
 
     /// Returns an encoder.
@@ -117,7 +118,7 @@ final class CompressionScheduler {
     private func scheduleRound() {
         guard !self.isRoundScheduled else { return }
         self.isRoundScheduled = true
-        // Scheduled tasks, even those that are due at once, run once in an iteration, after the sockets were served.
+        // A task with zero delay runs once per event loop iteration, after socket I/O.
         _ = self.eventLoop.assumeIsolated().scheduleTask(in: .zero) { self.beginRound() }
     }
 
@@ -129,7 +130,7 @@ final class CompressionScheduler {
         var written: [CompressedBody] = []
         for (index, body) in bodies.enumerated() {
             guard self.spentBudget < Self.maxBytesPerIteration else {
-                // These bodies go first: they have waited longer than those that were added meanwhile.
+                // Requeue the unprocessed bodies at the front, ahead of those queued during this iteration.
                 self.queuedBodies.insert(contentsOf: bodies[index...], at: 0)
                 break
             }
