@@ -3,7 +3,7 @@ package struct FairQueue<Client: Hashable, Work> {
     /// The maximum number of queued entries per client.
     private let limit: Int
     private var workByClient: [Client: [Work]] = [:]
-    /// Clients with work, the next one first.
+    /// The clients that have queued work, in the order in which they will be served.
     private var clientOrder: [Client] = []
 
     /// Creates a queue that holds up to `limit` entries per client.

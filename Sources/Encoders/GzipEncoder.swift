@@ -3,7 +3,7 @@ package import HTTPWire
 
 /// A gzip encoder based on zlib.
 package final class GzipEncoder: BodyEncoder {
-    /// Allocated separately, since zlib's state has a pointer to it.
+    /// The zlib stream, on the heap because zlib's internal state points back to it.
     private let stream: UnsafeMutablePointer<z_stream>
 
     package let memorySize: Int
@@ -16,7 +16,7 @@ package final class GzipEncoder: BodyEncoder {
     ///   - level: From 1 (fastest) to 9 (smallest).
     ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
     package init?(level: Int, usesLowMemory: Bool = false) {
-        // The memory by the formula in zconf.h: (1 << (windowBits + 2)) + (1 << (memLevel + 9)).
+        // zconf.h gives zlib's memory use as (1 << (windowBits + 2)) + (1 << (memLevel + 9)).
         let (windowBits, memoryLevel): (CInt, CInt) = usesLowMemory ? (12, 5) : (15, 8)
         self.memorySize = 1 << (windowBits + 2) + 1 << (memoryLevel + 9) + 8_192
         self.stream = .allocate(capacity: 1)

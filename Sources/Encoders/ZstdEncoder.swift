@@ -22,7 +22,7 @@ package final class ZstdEncoder: BodyEncoder {
             ZSTD_CCtx_setParameter(context, ZSTD_c_hashLog, usesLowMemory ? 12 : 16)
             ZSTD_CCtx_setParameter(context, ZSTD_c_chainLog, usesLowMemory ? 12 : 16)
         }
-        // The library allocates its memory when the first bytes are compressed.
+        // libzstd allocates its memory only when it compresses the first bytes.
         var (input, output) = (ZSTD_inBuffer(), ZSTD_outBuffer())
         let result = ZSTD_compressStream2(context, &output, &input, ZSTD_e_continue)
         guard ZSTD_isError(result) == 0, ZSTD_isError(ZSTD_CCtx_reset(context, ZSTD_reset_session_only)) == 0 else {

@@ -70,7 +70,7 @@ package final class OpenFile: Sendable {
             } else if count < 0, errno == EINTR {
                 continue
             } else if count < 0, !mayBlock, errno == EAGAIN || errno == EOPNOTSUPP {
-                // Some file systems, such as those of containers, cannot tell whether reading would wait.
+                // Some file systems, such as those of containers, do not support non-blocking reads.
                 return .wouldBlock
             } else {
                 return .failed

@@ -9,19 +9,19 @@ enum ByteClass {
     private static let path: UInt8 = 8
     private static let hexDigit: UInt8 = 16
 
-    /// A byte of a token (RFC 9110, section 5.6.2).
+    /// Whether the byte is allowed in an HTTP token (RFC 9110, section 5.6.2).
     @inline(__always)
     static func isToken(_ byte: UInt8) -> Bool { bits(of: byte) & token != 0 }
 
-    /// A byte of a registered name, `%` excepted (RFC 3986, section 3.2.2).
+    /// Whether the byte is allowed in a URI host name, excluding `%` (reg-name in RFC 3986, section 3.2.2).
     @inline(__always)
     static func isHostName(_ byte: UInt8) -> Bool { bits(of: byte) & hostName != 0 }
 
-    /// A byte of a request target: visible ASCII without `#`, which begins a fragment.
+    /// Whether the byte is allowed in a request target: visible ASCII except `#`, which begins a fragment.
     @inline(__always)
     static func isTarget(_ byte: UInt8) -> Bool { bits(of: byte) & target != 0 }
 
-    /// A byte of a request target before its query: `isTarget` without `?`.
+    /// Whether the byte is allowed in the path of a request target: like `isTarget`, but excluding `?`.
     @inline(__always)
     static func isPath(_ byte: UInt8) -> Bool { bits(of: byte) & path != 0 }
 

@@ -26,7 +26,7 @@ package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
     /// Offset of the byte after the last.
     package var end: Int { Int(start) &+ Int(length) }
 
-    /// Number of bytes, as an index distance.
+    /// The range's length in bytes, as an `Int`.
     package var count: Int { Int(length) }
 
     package var isEmpty: Bool { length == 0 }

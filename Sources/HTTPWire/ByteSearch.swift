@@ -3,9 +3,9 @@
 /// Only compare vectors with vectors: Swift compares a vector with a scalar byte by byte.
 private typealias Block = SIMD16<UInt8>
 
-/// SIMD searches over message heads.
+/// SIMD byte searches in HTTP message heads.
 ///
-/// None reads at or beyond `end`.
+/// No search reads at or beyond its `end` offset.
 extension UnsafeRawPointer {
     /// The offset of the first control character (including DEL) in `start..<end`, or `end`.
     ///
@@ -18,7 +18,7 @@ extension UnsafeRawPointer {
             offset &+= 16
         }
         if offset &+ 8 <= end {
-            // The first eight and the last eight of the remaining bytes, which overlap.
+            // Fewer than 16 bytes remain, so load the first eight and the last eight as one overlapping vector.
             guard let index = self.block(at: offset, and: end &- 8).firstControl else { return end }
             return index < 8 ? offset &+ index : end &- 16 &+ index
         }
@@ -43,7 +43,7 @@ extension UnsafeRawPointer {
     @inline(__always)
     private func block(at offset: Int) -> Block { self.loadUnaligned(fromByteOffset: offset, as: Block.self) }
 
-    /// Eight bytes from each of two offsets.
+    /// Builds a SIMD vector from the eight bytes at `first` and the eight bytes at `second`.
     @inline(__always)
     private func block(at first: Int, and second: Int) -> Block {
         let words = SIMD2<UInt64>(self.word(at: first).littleEndian, self.word(at: second).littleEndian)

@@ -2,7 +2,7 @@
 ///
 /// A request that already carries the token for the same node, listener and pool is in a forwarding loop.
 package struct CDNLoopToken {
-    /// Node and listener: `apus-0123456789abcdef;listener=web;pool=`.
+    /// The start of the token, which names the node and listener: `apus-0123456789abcdef;listener=web;pool=`.
     private let prefix: UnsafeRawBufferPointer
     private let pool: UnsafeRawBufferPointer
 

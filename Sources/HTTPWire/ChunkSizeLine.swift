@@ -22,7 +22,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     ///
     /// - Precondition: `target` holds at least `maxLength` bytes.
     package static func write(_ size: UInt64, into target: UnsafeMutableRawBufferPointer) -> Int {
-        precondition(target.count >= maxLength, "no room for a chunk-size line")
+        precondition(target.count >= maxLength, "the buffer is too small for a chunk-size line")
         let digits = max(1, (67 - size.leadingZeroBitCount) / 4)
         for index in 0..<digits {
             let digit = UInt8(truncatingIfNeeded: size &>> UInt64(4 * (digits - 1 - index))) & 0xF

@@ -74,17 +74,25 @@ package struct TrailerRules: Sendable, BitwiseCopyable {
 /// The decoder is zero-copy: events describe slices of the input, which the caller consumes in a loop. Only an
 /// incomplete line must be buffered, and line lengths are bounded.
 package struct ChunkedDecoder: Sendable {
-    /// The longest chunk-size line, its CRLF included, in bytes: extensions have no known use.
+    /// The maximum length of a chunk-size line in bytes, including CRLF.
+    ///
+    /// It is small because chunk extensions have no known use.
     package static let maxSizeLine = 256
 
     private enum State {
-        /// Before a chunk-size line; goes to `data`, or to `trailers` after the last chunk.
+        /// Expecting a chunk-size line.
+        ///
+        /// The next state is `data`, or `trailers` after the last chunk.
         case size
         /// Inside a chunk, with the number of bytes remaining; goes to `dataEnd`.
         case data(UInt64)
-        /// Before the CRLF after a chunk's data; goes to `size`.
+        /// Expecting the CRLF after a chunk's data.
+        ///
+        /// The next state is `size`.
         case dataEnd
-        /// After the last chunk; goes to `ended`.
+        /// Reading the trailers after the last chunk.
+        ///
+        /// The next state is `ended`.
         case trailers
         case ended
     }
@@ -111,7 +119,7 @@ package struct ChunkedDecoder: Sendable {
 
     /// Decodes the next slice of the body.
     ///
-    /// The caller consumes the event's byte count and calls again with the rest. `hopNames` lists hop-by-hop trailers
+    /// The caller consumes the event's byte count and calls again with the rest. `hopByHopNames` lists the trailers
     /// to drop, such as those named in the Connection header (RFC 9110, section 7.6.1).
     package mutating func next(_ bytes: UnsafeRawBufferPointer, hopByHopNames: HeaderNameSet = HeaderNameSet())
         -> ChunkedEvent

@@ -3,7 +3,7 @@
 /// Only unambiguous segments are resolved: those between two slashes, literal or encoded as `%2e`. ``RequestPath``
 /// rejects other spellings.
 package enum DotSegments {
-    /// Whether a path has segments that can be resolved.
+    /// Whether the path contains `.` or `..` segments that can be resolved.
     package static func occur(in path: UnsafeRawBufferPointer) -> Bool {
         var start = 0
         while start < path.count {

@@ -10,7 +10,7 @@ extension HeadParser {
         isRequest: Bool,
         summary: inout HeaderSummary
     ) throws(HeadParseInterruption) -> Int {
-        // A local copy stays in registers; the caller's would be written to memory at each step.
+        // Copy the scanner so that it stays in registers; the inout parameter would be written to memory at each step.
         var scanner = caller
         defer { caller = scanner }
         let headers = results.pointee.headers

@@ -5,7 +5,7 @@ extension HeadParser {
         guard index >= 0 else { return nil }
         let value = header(index).value.slice(of: bytes)
         guard !value.isEmpty, value.allSatisfy(ByteClass.isDigit) else { return nil }
-        // Clamp, since larger values behave the same.
+        // Cap Max-Forwards at one million to avoid overflow; larger values behave the same.
         return value.reduce(0) { min($0 * 10 + UInt64($1 - Octet.zero), 1_000_000) }
     }
 }

@@ -25,13 +25,13 @@ package struct RequestRewrite {
     package var dropsTraceState = false
     /// The new Max-Forwards value; nil keeps the request's.
     package var maxForwards: UInt64?
-    /// Host for an HTTP/1.0 request that has none.
+    /// The Host value to send if an HTTP/1.0 request has no Host header.
     package var fallbackHost: UnsafeRawBufferPointer
     /// Whether the backend is asked to close the connection afterwards.
     package var closeUpstream: Bool
     /// Whether Expect is removed, since the client was already told to send its body.
     package var dropsExpect = false
-    /// The route's changes, if any.
+    /// The edits that the matched route makes to the request, if any.
     package var changes: RequestChanges?
     /// The value of X-Forwarded-Client-Cert; empty for none.
     package var clientCertificate: UnsafeRawBufferPointer

@@ -48,7 +48,7 @@ extension HeadParser {
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
         let bound = maxRewrittenResponseSize(changes: changes, strictTransport: strictTransport)
-        precondition(target.count >= bound && bytes.count >= headLength, "no room for the head")
+        precondition(target.count >= bound && bytes.count >= headLength, "response head buffer too small")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
         let head = results.pointee.response
         let summary = results.pointee.summary

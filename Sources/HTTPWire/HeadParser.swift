@@ -20,7 +20,7 @@ package final class HeadParser {
     }
 
     let results: UnsafeMutablePointer<Results>
-    /// The Connection options that may be header names.
+    /// The tokens in the Connection header that may name hop-by-hop headers.
     let connectionOptions: UnsafeMutablePointer<ByteRange>
 
     package init() {
@@ -35,10 +35,10 @@ package final class HeadParser {
         connectionOptions.deallocate()
     }
 
-    /// The request found by the last `parseRequest` that was complete.
+    /// The request head from the last `parseRequest` call that returned `.complete`.
     package var request: RequestHead { results.pointee.request }
 
-    /// The response found by the last `parseResponse` that was complete.
+    /// The response head from the last `parseResponse` call that returned `.complete`.
     package var response: ResponseHead { results.pointee.response }
 
     /// The number of headers in the last parsed head.

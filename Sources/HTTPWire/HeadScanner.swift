@@ -50,7 +50,7 @@ struct HeadScanner {
 
     /// Parses one header line (RFC 9112, section 5).
     ///
-    /// The caller fills in `known`.
+    /// The caller fills in `knownHeader`.
     @inline(__always)
     mutating func parseHeaderLine() throws(HeadParseInterruption) -> HeaderField {
         let start = position
@@ -103,7 +103,7 @@ struct HeadScanner {
         return isVersion && ByteClass.isDigit(major) && ByteClass.isDigit(minor) ? .versionUnsupported : error
     }
 
-    /// Handles fewer than eight bytes, which are incomplete if they are a valid version prefix.
+    /// Classifies an HTTP version of fewer than eight bytes: incomplete if it is a valid prefix, otherwise an error.
     @inline(never)
     private func partialVersion(orElse error: HeadParseError) -> HeadParseInterruption {
         let template: StaticString = "HTTP/1.1"

@@ -7,11 +7,11 @@ package final class HeaderEdits: Sendable {
     private let nameLengthFilter: NameLengthFilter
     /// Whether to remove all headers except framing headers.
     private let dropsAll: Bool
-    /// The removed names that have a ``KnownHeader``.
+    /// The removed headers that the parser recognizes as a ``KnownHeader``.
     let droppedKnownHeaders: KnownHeaderSet
     /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
     package let modifiesHSTS: Bool
-    /// Whether the edits touch Date.
+    /// Whether the edits add, replace or remove the Date header.
     package let modifiesDate: Bool
     /// Serialized header lines to append.
     let lines: [UInt8]
@@ -84,7 +84,7 @@ package final class HeaderEdits: Sendable {
         self.init(droppedNames: before + dropped, lines: lines, after: changes)
     }
 
-    /// Whether a header is removed.
+    /// Whether these edits remove the given header from the message.
     func drops(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
         let name = header.name
         if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.known) }

@@ -40,9 +40,9 @@ package struct HeaderNameSet: Sendable {
 
 /// A bitmap of name lengths that rules out most non-members without comparing bytes.
 struct NameLengthFilter: Sendable {
-    /// One bit per length.
+    /// Bit n is set if a header name has length n.
     ///
-    /// The highest bit covers all longer names.
+    /// Bit 63 also covers all longer names.
     private var bits: UInt64 = 0
 
     init(_ names: [[UInt8]] = []) {

@@ -105,7 +105,8 @@ struct HeaderSummary {
                 connectionOptionCount &+= 1
             }
             if offset == end { return }
-            // Empty members are allowed here (RFC 9110, section 5.6.1.2): nothing depends on their number.
+            // Empty list members in Connection are allowed (RFC 9110, section 5.6.1.2), since nothing depends on their
+            // count.
             guard skipComma(base, &offset, end) else { throw .failed(.malformedConnection) }
         }
     }

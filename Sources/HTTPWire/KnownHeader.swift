@@ -66,7 +66,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
             let known = matchLong(base, at: start, length: length)
             if known != .other { return known }
         }
-        // An underscore folds to 0x7F.
+        // Lowercasing by setting bit 0x20 turns an underscore into 0x7F.
         guard first == asciiWord("x-forwar") || first == asciiWord("x\u{7F}forwar") || first == asciiWord("x.forwar")
         else { return .other }
         return matchXForwarded(base, at: start, length: length)

@@ -13,7 +13,7 @@ package enum RequestTargetForm: Sendable, BitwiseCopyable {
 /// How a request body is delimited (RFC 9112, section 6.3).
 package enum RequestFraming: Equatable, Sendable, BitwiseCopyable {
     case none
-    /// Exactly this many bytes follow; at most 2^62.
+    /// The body has this Content-Length in bytes, at most 2^62.
     case length(UInt64)
     case chunked
 }
@@ -32,13 +32,15 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     package var query = ByteRange.empty
     /// Whether the target has a `?`.
     package var hasQuery = false
-    /// The authority of an absolute form, else the value of Host; empty when there is none.
+    /// The host and port from an absolute-form target, or else from the Host header; empty if neither is present.
     package var authority = ByteRange.empty
     /// The authority without its port; an IPv6 address keeps its brackets.
     package var host = ByteRange.empty
     /// The index of the Host header, or -1.
     package var hostHeaderIndex = -1
-    /// 0 or 1; a later minor version counts as 1.
+    /// The minor HTTP version, 0 or 1.
+    ///
+    /// Later 1.x versions are treated as HTTP/1.1.
     package var minorVersion: UInt8 = 1
     /// How the body is delimited.
     package var framing = RequestFraming.none

@@ -47,7 +47,7 @@ package struct RequestPath {
     package static func writeNormalized(_ path: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer)
         -> Int?
     {
-        // A segment `..` may be visible only to backends that drop parameters, or only to those that do not.
+        // Check the path both with and without its `;` parameters: backends differ, and either form may contain `..`.
         var reader = Self(path, keepsParameters: true)
         let whole = reader.read(into: target)
         guard !self.hasDotSegment(target[..<whole]), !target[..<whole].contains(0), !self.hasUnicodeEscape(path),

@@ -2,7 +2,7 @@
 package enum ResponseFraming: Equatable, Sendable, BitwiseCopyable {
     /// No body: responses to HEAD, 1xx, 204 and 304.
     case none
-    /// Exactly this many bytes follow; at most 2^62.
+    /// The body has this Content-Length in bytes, at most 2^62.
     case length(UInt64)
     case chunked
     /// The body ends when the connection closes.
@@ -17,7 +17,9 @@ package struct ResponseHead: Sendable, BitwiseCopyable {
     package var status = 0
     /// The reason phrase; it may be empty.
     package var reason = ByteRange.empty
-    /// 0 or 1; a later minor version counts as 1.
+    /// The minor HTTP version, 0 or 1.
+    ///
+    /// Later 1.x versions are treated as HTTP/1.1.
     package var minorVersion: UInt8 = 1
     /// How the body is delimited.
     package var framing = ResponseFraming.none

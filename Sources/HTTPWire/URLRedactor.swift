@@ -34,7 +34,7 @@ package enum URLRedactor {
     ) {
         var reader = QueryParameterReader(text, from: start)
         var written = 0
-        // Search at most once to keep the cost linear.
+        // Search the query for an OAuth `state` parameter at most once, to keep redaction linear.
         lazy var hasState = QueryParameterReader.contains(.state, in: text, from: start)
         while let (name, depth) = reader.nextName() {
             guard name.isSecret || name == .code else { continue }
@@ -55,7 +55,7 @@ package enum URLRedactor {
 private struct QueryParameterReader {
     private let text: UnsafeRawBufferPointer
     var position: Int
-    /// The name that is being read; nil within a value.
+    /// The parameter name being parsed; nil while the reader is inside a value.
     private var name: QueryParameterName? = QueryParameterName()
 
     init(_ text: UnsafeRawBufferPointer, from start: Int) {
@@ -101,7 +101,7 @@ private struct QueryParameterReader {
         self.position += 1
         guard byte == Octet.percent else { return (byte, 0) }
         var (digits, depth) = (self.position, 1)
-        // A percent sign within an escape is escaped itself, as `%25`.
+        // Each extra level of percent-encoding turns the escape's `%` into `%25`.
         while digits + 4 <= self.text.count, self.text[digits] == 0x32, self.text[digits + 1] == 0x35 {
             digits += 2
             depth += 1
@@ -116,7 +116,7 @@ private struct QueryParameterReader {
 
 /// A parameter name reduced to its last 25 letters, so `Access-Token`, `access_token` and `accessToken` are equal.
 private struct QueryParameterName: Equatable {
-    /// Five bits for each letter.
+    /// The letters of the parameter name, packed at five bits each.
     private var letters: UInt128 = 0
     private var count = 0
 

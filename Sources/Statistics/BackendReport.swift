@@ -7,9 +7,9 @@ package import Base
 package struct BackendReport: Sendable, Equatable {
     /// The name, which is unique within the pool.
     package var name = ""
-    /// The configuration entry that expanded to this and other backends.
+    /// The name of the configured backend that expanded to this and other backends.
     ///
-    /// Commands that name it apply to all of them.
+    /// Commands that use this name apply to all of them.
     package var entry: String?
     /// The configured address, or the resolved one for a backend expanded from an entry.
     package var address = ""
@@ -31,7 +31,7 @@ package struct BackendReport: Sendable, Equatable {
     @Boxed package var sessions: SessionCount?
     /// When the backend last served a request successfully or passed a health check, in Unix seconds.
     package var lastSuccess: Int?
-    /// The traffic, counting each attempt.
+    /// The backend's traffic statistics, in which each retry counts as a request.
     package var traffic = TrafficStats()
 
     // MARK: Local node only
@@ -39,7 +39,7 @@ package struct BackendReport: Sendable, Equatable {
     package var inFlight = InFlight()
     package var counts = Counts()
     package var idleConnections = 0
-    /// When a drain ends the sessions and streams that are left, in seconds since 1970; nil for never.
+    /// The drain deadline for remaining sticky sessions and TCP streams, in Unix seconds; nil if there is none.
     package var sessionsEnd: Int?
 
     // MARK: Cluster totals only
@@ -137,7 +137,7 @@ extension BackendReport {
         set { down = newValue.map { Down(reason: $0, seconds: down?.seconds ?? 0) } }
     }
 
-    /// Whole seconds since it went down.
+    /// The whole seconds since the backend went down.
     package var downSeconds: UInt32 {
         get { UInt32(clamping: down?.seconds ?? 0) }
         set { down?.seconds = Double(newValue) }

@@ -47,7 +47,7 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     }
 
     package struct VersionCount: Sendable, Equatable, Codable {
-        /// Such as `1.1` or `3`.
+        /// The HTTP version, such as `1.1` or `3`.
         package var version = ""
         package var requests = 0
 
@@ -96,9 +96,7 @@ package struct RouteReport: Sendable, Equatable, Codable {
     package var target = ""
     /// A description of the route's rate limit.
     package var limit: String?
-    /// The matched requests.
-    ///
-    /// The other counters are unused.
+    /// The route's traffic statistics, of which only the count of matched requests is used.
     package var traffic = TrafficStats()
     /// Requests matched on the local node since the last reload; nil for routes after the last one with a match.
     package var requests: Int?

@@ -1,7 +1,7 @@
 extension NodeReport {
     /// The maximum number of log messages in a cluster report.
     private static let maxMessages = 50
-    /// Seconds within which all members have noticed an event.
+    /// Identical log messages from different members within this many seconds are treated as one event.
     private static let duplicateWindowSeconds: Int64 = 30
 
     /// Prepares one member's report as the base to which the others are added.
@@ -70,7 +70,7 @@ extension ListenerReport {
             merge(&sum, theirs, by: \.version) { $0.requests &+= $1.requests }
             versions = sum
         }
-        // Routes have no names: those of another configuration are not comparable.
+        // Routes have no names, so their counters can be summed only if both members have the same route list.
         guard routes.count == other.routes.count, zip(routes, other.routes).allSatisfy({ $0.match == $1.match }) else {
             return
         }

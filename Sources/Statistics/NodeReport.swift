@@ -29,7 +29,7 @@ package struct NodeReport: Sendable, Equatable {
     package var droppedLogLines = 0
     /// Regex matches that exceeded their budget and were treated as no match.
     package var regexesOverBudget = 0
-    /// Spans that a collector received.
+    /// The number of trace spans that were exported to a collector.
     package var exportedSpans = 0
     /// Spans that were not exported, by reason.
     package var lostSpans: [String: Int] = [:]
@@ -41,7 +41,7 @@ package struct NodeReport: Sendable, Equatable {
 
 /// A certificate that a node presents to clients or backends.
 package struct CertificateInUse: Sendable, Equatable, Codable {
-    /// The certificate's user: `listener NAME` or `pool NAME`.
+    /// The listener or pool that presents the certificate, as `listener NAME` or `pool NAME`.
     package var user = ""
     package var file = ""
     /// The expiry in Unix seconds.
@@ -69,7 +69,7 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
 
 /// An error or warning in configuration from an external source, such as a container.
 package struct OriginDiagnostic: Sendable, Hashable, Codable {
-    /// Such as `container shop-web-1`.
+    /// The configuration source, such as `container shop-web-1`.
     package var origin = ""
     /// `error`, or `warning` if the source's routes are still served.
     package var level = ""
@@ -89,9 +89,9 @@ package struct OriginDiagnostic: Sendable, Hashable, Codable {
 package struct LoggedMessage: Sendable, Equatable, Codable {
     /// The member that logged it; empty until the reports of several members are summed up.
     package var member = ""
-    /// Other members that logged the same at about that time.
+    /// The other cluster members that logged the same message at about the same time.
     package var otherMembers: [String]?
-    /// In seconds since 1970.
+    /// When the message was logged, in Unix seconds.
     package var time: Int64 = 0
     /// `notice`, `warning`, `error` or `critical`.
     package var level = ""

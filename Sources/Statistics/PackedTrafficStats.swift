@@ -1,6 +1,6 @@
-/// A packed array of traffic counters, at a tenth of the memory.
+/// An array of ``TrafficStats`` stored in serialized form, which takes a tenth of the memory.
 ///
-/// A node may have tens of thousands.
+/// A node may have tens of thousands of them.
 package struct PackedTrafficStats: Sequence, Sendable {
     private var writer = Packer([], isReading: false)
 

@@ -15,7 +15,7 @@ package protocol Packable {
 /// that an earlier one omitted. Decoding never traps, and its allocations are bounded by the input size.
 @usableFromInline
 package struct Packer: Sendable {
-    /// The output so far, or the input.
+    /// The bytes encoded so far or, when decoding, the input.
     package private(set) var bytes: [UInt8]
     /// Whether the packer decodes rather than encodes.
     package let isReading: Bool
@@ -70,7 +70,7 @@ package struct Packer: Sendable {
         if let read = varint(UInt64(clamping: value)) { value = Number(clamping: read) }
     }
 
-    /// Writes a number, or returns the one that it reads.
+    /// Encodes `written` as a varint or, when decoding, returns the next varint.
     @usableFromInline
     mutating func varint(_ written: UInt64) -> UInt64? {
         guard isReading else {

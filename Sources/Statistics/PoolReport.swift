@@ -76,7 +76,9 @@ package struct Histogram: Sendable, Equatable {
     ///
     /// Infinity is implied.
     package var bounds: [Double] = []
-    /// Values in each bucket alone (not cumulative): one more than there are bounds, the last above every bound.
+    /// The non-cumulative count of each bucket.
+    ///
+    /// A final extra bucket counts the values above the highest bound.
     package var counts = [0]
     package var sum = 0.0
 

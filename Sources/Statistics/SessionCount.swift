@@ -28,7 +28,7 @@ package struct SessionCount: Sendable, Equatable {
     package var estimate: Int {
         guard !words.isEmpty else { return reported }
         let count = words.reduce(0) { $0 + $1.nonzeroBitCount }
-        // Sum the expected number of keys needed to set each additional bit.
+        // Estimate the session count by summing the expected number of sessions needed to set each additional bit.
         let keys = (0..<count).reduce(0) { $0 + Double(Self.bits) / Double(Self.bits - $1) }
         return Int(keys.rounded())
     }

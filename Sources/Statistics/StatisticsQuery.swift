@@ -7,9 +7,9 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
         case timeSeries = 2
     }
 
-    /// The raw content code.
+    /// The raw value of the requested ``Content``.
     ///
-    /// 0 and unknown codes request nothing.
+    /// 0 and unknown values request nothing.
     private var code: UInt8 = 0
     /// The pool of the requested backend, or nil for the time series of the node and all pools.
     package var pool: String?
@@ -31,7 +31,7 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
         self.requesterTime = requesterTime
     }
 
-    /// Returns how many steps the requester's clock is ahead of `now`, in Unix milliseconds.
+    /// Returns by how many five-second history steps the requester's clock is ahead of `now` (Unix milliseconds).
     package func stepsAhead(of now: UInt64) -> Int64 {
         guard requesterTime > 0 else { return 0 }
         return TrafficHistory.steps(from: now, to: requesterTime)

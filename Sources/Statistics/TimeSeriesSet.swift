@@ -27,9 +27,9 @@ package struct TrafficTimeSeries: Sendable, Equatable {
     }
 }
 
-/// The time series of several subjects, which can be summed across nodes.
+/// The traffic time series of a node, its pools or a backend, which can be summed across nodes.
 package struct TimeSeriesSet: Sendable, Equatable {
-    /// One time series per subject.
+    /// One time series per node, pool or backend.
     package var list: [TrafficTimeSeries] = []
 
     package init() {}
@@ -45,7 +45,7 @@ package struct TimeSeriesSet: Sendable, Equatable {
         }
     }
 
-    /// Removes a step and all later ones.
+    /// Removes the data points at and after the given five-second history step.
     package mutating func truncate(from step: UInt64) {
         for index in list.indices { list[index].points.removeAll { $0.step >= step } }
     }

@@ -23,16 +23,16 @@ package struct TrafficHistory: Sendable {
         return Int64((difference / Double(stepSeconds * 1_000)).rounded(.up))
     }
 
-    /// The consecutive steps during which a subject exists.
+    /// The range of history steps during which a pool, backend or other ``TrafficSubject`` exists.
     private struct Lifetime: Sendable {
-        /// The ID by which steps refer to the lifetime.
+        /// The ID under which history steps store the subject's counters.
         ///
         /// Later lifetimes have higher IDs.
         let number: Int
-        /// The subject's hash.
+        /// The hash of the ``TrafficSubject``, such as a pool or backend.
         let hash: Int
         let first: UInt64
-        /// The first step without the subject, or `UInt64.max` while it exists.
+        /// The first history step after the pool or backend was removed, or `UInt64.max` while it exists.
         var end = UInt64.max
     }
 
@@ -43,7 +43,7 @@ package struct TrafficHistory: Sendable {
     }
 
     private var steps: [Step] = []
-    /// Sorted by ID.
+    /// The lifetimes of all pools, backends and other subjects in the history, sorted by ID.
     private var lifetimes: [Lifetime] = []
     private var nextLifetimeID = 0
     /// The node and pool subjects, by lifetime ID.
@@ -53,10 +53,10 @@ package struct TrafficHistory: Sendable {
 
     package init() {}
 
-    /// The number of the last step; nil without one.
+    /// The number of the most recent five-second step; nil if the history is empty.
     package var last: UInt64? { steps.last?.number }
 
-    /// Bytes that the steps and their subjects take.
+    /// The memory used by the traffic history, in bytes.
     var byteCount: Int { steps.reduce(lifetimes.count * MemoryLayout<Lifetime>.stride) { $0 + $1.bytes.count } }
 
     /// Adds the traffic of a step.

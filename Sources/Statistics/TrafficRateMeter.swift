@@ -3,7 +3,7 @@ package struct CounterSample: Sendable {
     /// The monotonic time.
     package var time: Duration
     package var subjects: TrafficSubjectList
-    /// Each subject's counters since startup.
+    /// The counters since startup of the node and each pool, backend, listener and route, in the order of `subjects`.
     package var counts: PackedTrafficStats
 
     package init(time: Duration, subjects: TrafficSubjectList, counts: PackedTrafficStats) {
@@ -65,7 +65,7 @@ package struct TrafficRateMeter: Sendable {
         samples.append(sample)
     }
 
-    /// Adds the counts of a whole report.
+    /// Records the counters collected from a complete node report as a new sample.
     package mutating func add(_ counted: CounterSampleBuilder, at time: Duration) {
         let all = counted.subjects
         let subjects = last.flatMap { $0.subjects.hashes == all.hashes ? $0.subjects : nil } ?? all
@@ -96,10 +96,10 @@ package struct CounterSampleBuilder: Sendable {
         return TrafficSubjectList(hashes: hashes.flatMap(\.self), topLevel: [.node] + pools, historyCount: recorded)
     }
 
-    /// Adds the next pools.
+    /// Adds the traffic counters of the next batch of pools.
     package mutating func add(_ pools: [PoolReport]) { add(NodeReport(pools: pools), hasNode: false) }
 
-    /// Adds the rest of the report.
+    /// Adds the node report's remaining traffic counters, after the batches of pools.
     package mutating func add(_ report: NodeReport) { add(report, hasNode: true) }
 
     private mutating func add(_ report: consuming NodeReport, hasNode: Bool) {

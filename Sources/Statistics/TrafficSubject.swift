@@ -1,6 +1,6 @@
 /// Identifies what a ``TrafficStats`` value measures, such as a pool or a backend.
 package struct TrafficSubject: Hashable, Sendable {
-    /// In the order of a ``TrafficSubjectList``.
+    /// The kinds of traffic subject, in the order in which a ``TrafficSubjectList`` stores them.
     package enum Kind: Int, CaseIterable, Sendable {
         case node
         case pool
@@ -25,11 +25,11 @@ package struct TrafficSubject: Hashable, Sendable {
     }
 }
 
-/// A node's subjects in counter order: the node, pools, backends, and then those without history.
+/// Lists what a node's traffic counters measure, in counter order: the node, pools, backends, listeners and routes.
+///
+/// Listeners and routes have no traffic history.
 package final class TrafficSubjectList: Sendable {
-    /// The subjects' unique hashes.
-    ///
-    /// Their names would take far more memory.
+    /// A unique hash of each ``TrafficSubject``, which takes far less memory than its name.
     let hashes: [Int]
     /// The leading subjects: the node and its pools.
     let topLevel: [TrafficSubject]

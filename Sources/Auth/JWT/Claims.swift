@@ -3,9 +3,9 @@ import FoundationEssentials
 
 /// The claims of a JWT or an OIDC user.
 package struct Claims: Sendable, Equatable {
-    /// The maximum size of a claim header.
+    /// The maximum size of a request header that passes a claim to the backend.
     ///
-    /// Servers allow 8 KiB per line, and some only that much for the whole head.
+    /// Servers allow 8 KiB per header line, and some only that much for all headers.
     static let maxHeaderSize = 4_096
 
     var values: [String: JWTValue]

@@ -10,7 +10,7 @@ package struct JWKSet: Sendable, Equatable {
         package let message: String
     }
 
-    /// A key with its ID and algorithm.
+    /// A public key for verifying JWT signatures, with its key ID and algorithm.
     struct Key: Sendable, Equatable {
         let key: VerifyingKey
         /// The key ID (`kid`), if any.
@@ -21,7 +21,7 @@ package struct JWKSet: Sendable, Equatable {
 
     let keys: [Key]
 
-    /// Reads a set, or a single key; keys of unsupported types are left out.
+    /// Parses a JWK Set or a single JWK, skipping keys of unsupported types.
     package init(document: [UInt8]) throws(ParseError) {
         guard let object = JWTValue.object(document) else {
             throw ParseError(message: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
@@ -48,7 +48,7 @@ package struct JWKSet: Sendable, Equatable {
         else { return nil }
         let algorithm = object["alg"]?.string
         let known = algorithm.flatMap(SignatureAlgorithm.init)
-        // A key for an unsupported algorithm must not be used with another one.
+        // Skip a JWK whose `alg` is unsupported, so that it is never used with a different algorithm.
         guard algorithm == nil || known != nil else { return nil }
         return Key(key: key, keyID: object["kid"]?.string, algorithm: known)
     }

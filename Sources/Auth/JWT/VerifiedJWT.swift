@@ -73,7 +73,7 @@ package struct VerifiedJWT: Sendable, Equatable {
             let head = JWTValue.object(headerJSON),
             let payload = Base64.decode(Array(parts[1]), as: .url),
             let signature = Base64.decode(Array(parts[2]), as: .url),
-            // Extensions that a recipient must understand (RFC 7515 section 4.1.11); none is supported.
+            // Reject a JWT with `crit`, which lists mandatory extensions (RFC 7515 section 4.1.11); none is supported.
             head["crit"] == nil
         else { throw .malformed }
         guard let algorithm = head["alg"]?.string.flatMap(SignatureAlgorithm.init) else { throw .unsupportedAlgorithm }

@@ -116,7 +116,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
         var (headers, pairs): (Pairs, Pairs) = (
             [("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json")], pairs
         )
-        // Providers disagree on escaping the secret in Basic auth, so prefer the body.
+        // Providers disagree on how to escape the client secret in Basic auth, so prefer sending it in the POST body.
         if let secret = client.secret, !usesClientSecretPost {
             let login = "\(Self.escaped(client.id)):\(Self.escaped(secret))"
             headers.append(("Authorization", "Basic \(Base64.text(of: Array(login.utf8)))"))
@@ -126,7 +126,8 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
         return (headers, Array(Self.formEncoded(pairs).utf8))
     }
 
-    /// A fallback for when the provider rejects the secret in the body; nil if there is no alternative.
+    /// A copy that uses `client_secret_basic`, for providers that reject `client_secret_post`; nil if there is no such
+    /// fallback.
     package var usingClientSecretBasic: Self? {
         guard usesClientSecretPost, client.secret != nil else { return nil }
         var other = self

@@ -14,9 +14,9 @@ package struct OIDCSealer: Sendable {
     ///
     /// Equal on all nodes.
     package let clientFingerprint: String
-    /// One key deriver per secret.
+    /// One HMAC per secret, for deriving per-message encryption keys.
     ///
-    /// The first is used for sealing.
+    /// The first is used to encrypt.
     private let keyDerivers: [HMACSHA256]
 
     package init(secrets: [SymmetricKey], client: Route.OIDC.Client) {

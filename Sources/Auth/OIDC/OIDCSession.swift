@@ -57,7 +57,8 @@ package struct OIDCTokenResponse: Sendable, Equatable {
             let rules = JWTValidationRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
             claims = try VerifiedJWT(Array(idToken.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
-            // A provider may sign with a new key before all its servers publish it.
+            // An unknown signing key may be temporary: a provider can sign with a new key before all its servers
+            // publish it.
             throw error == .unknownKey ? .unavailable(error.message) : .rejected(error.message)
         }
         guard claims["exp"]?.number != nil, claims["sub"]?.string?.isEmpty == false, let issued = claims["iat"]?.number
@@ -91,12 +92,10 @@ package struct OIDCSession: Packable, Sendable {
     private static let tokenClaims = ["aud", "azp", "exp", "iat", "nbf", "nonce", "at_hash", "c_hash", "jti", "typ"]
 
     package private(set) var id: (high: UInt64, low: UInt64) = (0, 0)
-    /// Incremented on each refresh.
+    /// A counter that is incremented each time the session's tokens are refreshed.
     package private(set) var revision: UInt32 = 0
     package private(set) var expiresAt: UInt64 = 0
-    /// After `due`, a request triggers a refresh.
-    ///
-    /// After `late`, it also waits for the result.
+    /// When to refresh the tokens: a request after `due` starts a refresh, and one after `late` also waits for it.
     package private(set) var refreshTimes: (due: UInt64, late: UInt64) = (.max, .max)
     /// The claims as JSON; empty in a cookie that only references a session stored in the cluster.
     package private(set) var claims: [UInt8] = []
@@ -133,8 +132,10 @@ package struct OIDCSession: Packable, Sendable {
         if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }
     }
 
-    /// The candidate cookie contents, largest first: the session without the ID token (needed only for logout), then
-    /// just a reference.
+    /// The forms in which the session can be stored in a cookie, largest first.
+    ///
+    /// One omits the ID token, which only logout needs; the last is just a reference to the session stored in the
+    /// cluster.
     package var cookieVariants: [Self] {
         var (shorter, reference) = (self, self)
         shorter.idToken = ""

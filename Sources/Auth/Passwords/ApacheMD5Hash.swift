@@ -17,7 +17,7 @@ enum ApacheMD5Hash {
         return parts.count == 2 && (1...8).contains(parts[0].count) && parts[1].count == 22
     }
 
-    /// The hash of a password with the salt of another hash.
+    /// Hashes a password, reusing the salt of the existing `$apr1$` hash in `text`.
     static func make(_ password: [UInt8], as text: String) -> [UInt8] {
         let salt = Array(text.utf8.dropFirst(magic.utf8.count).prefix { $0 != UInt8(ascii: "$") })
         let inner = MD5.hash(password + salt + password)

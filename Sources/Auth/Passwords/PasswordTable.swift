@@ -21,7 +21,7 @@ package struct PasswordTable: Sendable, Equatable {
     }
 
     private var hashes: [String: PasswordHash] = [:]
-    /// Checked for unknown users, so that timing does not reveal which users exist.
+    /// A dummy hash that is verified for unknown users, so that timing does not reveal which users exist.
     private var decoyHash: PasswordHash?
 
     package init() {}

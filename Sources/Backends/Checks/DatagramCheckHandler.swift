@@ -20,7 +20,7 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     /// Opens a UDP socket for one check.
     ///
-    /// `ended` is called once with whether the response contains `bytes`, or with nil if the port is unreachable.
+    /// The callback runs once with whether the response contains `bytes`, or with nil if the port is unreachable.
     static func connect(
         to address: SocketAddress,
         on eventLoop: any EventLoop,

@@ -3,9 +3,9 @@ import NIOCore
 
 /// Encodes and decodes `grpc.health.v1.Health/Check`, which is too small to need a protobuf library.
 struct GRPCHealthCodec {
-    /// The maximum message size in bytes.
+    /// The maximum size of a health response message, in bytes.
     ///
-    /// A message with a status needs two.
+    /// One that holds only a status takes two bytes.
     private static let maxMessage = 1_024
 
     enum Outcome: Equatable {

@@ -23,7 +23,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     private var bytes = ByteBuffer()
     private var ended: ((Int?, String?) -> Void)?
     private var failureReason: String?
-    /// Called once when the TLS handshake is done, where there is one.
+    /// Called once when the TLS handshake completes; never called for a plaintext check.
     var onHandshakeCompleted: ((any Channel) -> Void)?
 
     /// Creates a handler.
@@ -47,7 +47,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         case .none, .datagram: break
         case .text(let text): self.search(for: text, in: arrived)
         case .response(var response):
-            // Removed from `self`, so that it is not copied while it grows.
+            // Move the response reader out of `self` to avoid copy-on-write while its buffer grows.
             self.expectedResponse = .none
             let outcome = response.read(arrived)
             self.expectedResponse = .response(response)

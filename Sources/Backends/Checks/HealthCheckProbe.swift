@@ -7,11 +7,11 @@ import NIOCore
 /// The request that a health check sends and the response it expects.
 struct HealthCheckProbe {
     enum ExpectedResponse {
-        /// None: an established connection is enough.
+        /// No response is expected: the check passes once the connection is established.
         case none
         /// The received data must contain these bytes.
         case text([UInt8])
-        /// A datagram with these bytes in it.
+        /// The UDP response must contain these bytes.
         case datagram([UInt8])
         case response(HealthCheckResponseReader)
     }

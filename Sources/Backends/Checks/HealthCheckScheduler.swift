@@ -33,7 +33,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// Retains the scheduler while checks are queued, because the timer wheel does not.
     private var retainedSelf: HealthCheckScheduler?
 
-    /// Checks that are due and have not begun.
+    /// The number of health checks that are due but have not started.
     var waitingCount: Int { self.queuedCheckers.count }
 
     init(eventLoop: any EventLoop) {

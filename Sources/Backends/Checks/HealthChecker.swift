@@ -39,7 +39,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     private var random: FastGenerator
     /// The deadline, in nanoseconds of the monotonic clock.
     private var due = UInt64.max
-    /// The value of ``HealthCheckScheduler/stallCount`` when the deadline was set.
+    /// The value of ``HealthCheckScheduler/processStallCount`` when the deadline was set.
     private var previousStallCount = 0
     /// Whether a check is queued in the scheduler.
     private var isDue = false
@@ -81,7 +81,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         let probe = HealthCheckProbe(check, to: backend.endpoint, expecting: body)
         self.probe = probe
         let isDatagram = if case .datagram = probe.expectedResponse { true } else { false }
-        // A different port belongs to a different server.
+        // A separate health check port may be served by a different server than the backend's traffic port.
         let isBackend = check.port == nil && !isDatagram
         self.closeIdleConnections = isBackend ? closeIdleConnections : nil
         self.sendProxy = isBackend ? sendProxy : nil
@@ -123,7 +123,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.perform(self.machine.tick())
     }
 
-    /// Checks sooner than an interval after the last check.
+    /// Schedules the next health check earlier than the regular interval would.
     func checkSoon() {
         guard let delay = self.machine.fastDelay(using: &self.random),
             NIODeadline.now().uptimeNanoseconds &+ delay.nanoseconds < self.due
@@ -327,7 +327,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             self.connection = nil
             self.machine.reconnecting(currentCheckID: check)
             self.connect(rest, check: check)
-        // A node that has run out of descriptors would find all of its backends down.
+        // Do not blame the backend when this node runs out of file descriptors, or every backend would be marked down.
         case .exhausted(let error as IOError)
         where IOError.exhaustionCodes.contains(error.errnoCode)
             && (error.errnoCode != EADDRNOTAVAIL || Self.hasSourceAddress(for: attempt.address)):

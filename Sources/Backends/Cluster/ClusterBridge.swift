@@ -19,11 +19,11 @@ package final class ClusterBridge: @unchecked Sendable {
     ///
     /// Wakeups are most of an idle node's CPU cost.
     private static let idleInterval = TimeAmount.milliseconds(100)
-    /// The time within which a member reports all of its load, allowing for a lost packet.
+    /// The time a cluster member needs to report the load of all its pools, allowing for one lost packet.
     ///
     /// A partial report counts as fresh.
     private static let fullReportInterval = Duration.seconds(2)
-    /// The interval between evaluations of request outcomes.
+    /// The interval between updates of the backends' success rates.
     private static let reviewInterval = Duration.milliseconds(250)
     /// The maximum number of rate limit buckets per report, which fills most of a packet.
     private static let maxReportedBuckets = 64
@@ -123,7 +123,7 @@ package final class ClusterBridge: @unchecked Sendable {
     package func change(_ supervisor: PoolSupervisor, to backends: [ApusConfiguration.Pool.Backend]) {
         let before = supervisor.backendList
         supervisor.replaceBackends(to: backends) { self.overrides(about: $0, of: supervisor.shared.settings.name) }
-        // A pool added by a reload gets its keys in ``setPools(_:)``.
+        // A pool added by a reload has no gossip identifiers yet; ``setPools(_:)`` registers them.
         guard let pool = self.poolIndexByKey[ClusterKeys.pool(supervisor.shared.settings.name)],
             self.supervisors[pool] === supervisor
         else { return }
@@ -176,7 +176,7 @@ package final class ClusterBridge: @unchecked Sendable {
             case .weight:
                 byBackend[backendOverride.subject.backend, default: BackendOverrides()].weight = backendOverride
             case .drain: byBackend[backendOverride.subject.backend, default: BackendOverrides()].drain = backendOverride
-            // Discovery applies presence overrides to the backend list.
+            // Overrides that add or remove a backend are applied by service discovery, not here.
             case .presence: break
             }
         }

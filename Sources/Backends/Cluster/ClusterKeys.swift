@@ -3,9 +3,9 @@ package import Gossip
 
 /// The hashes that identify pools and backends in gossip packets.
 package enum ClusterKeys {
-    /// Returns a pool's key.
+    /// Returns the hash that identifies a pool in gossip.
     ///
-    /// Names contain no NUL, so it cannot equal a backend's key.
+    /// Names contain no NUL, so it cannot equal a backend's identifier.
     static func pool(_ name: String) -> PoolKey {
         PoolKey(rawValue: XXH64.hash(name))
     }

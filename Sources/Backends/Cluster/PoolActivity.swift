@@ -65,7 +65,7 @@ struct PoolLoadSampler {
             .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
         }
         let interval = wasIdle && supervisor.isDormant ? Self.dormantInterval : Self.idleInterval
-        // Stagger by key, so that the pools are not all sampled in one event loop iteration.
+        // Offset the time by the pool's hash, so that the pools are not all sampled in one event loop iteration.
         self.nextSampleAt = time + interval - .milliseconds(self.key.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
             || supervisor.hasRemoteLoad
@@ -81,11 +81,11 @@ struct PoolLoadSampler {
     }
 }
 
-/// The counts and rates that this node reports for all pools.
+/// The in-flight counts and arrival rates that this node reports to the cluster for all pools.
 ///
-/// A read updates only the entries of pools that are due.
+/// Sampling updates only the pools whose next sample is due.
 struct PoolLoadTable {
-    /// In pool order, like `counts` and `rates`.
+    /// The load sampler of each pool, in the same order as `counts` and `rates`.
     private(set) var pools: [PoolLoadSampler] = []
     private(set) var counts: [LoadReport.BackendCount] = []
     private(set) var rates: [LoadReport.PoolRate] = []

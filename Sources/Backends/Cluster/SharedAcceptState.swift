@@ -6,10 +6,10 @@ import Synchronization
 package final class SharedAcceptState: Sendable {
     /// Whether an instance accepts new connections.
     enum Role: Sendable {
-        /// No sibling shares the sockets, so this instance accepts all connections.
+        /// No other instance on this host shares the listening sockets, so this one accepts all connections.
         case alone
         case accepting
-        /// The instance leaves new connections to its siblings.
+        /// This instance accepts no connections, because other instances on the host do.
         case standby
     }
 
@@ -23,7 +23,7 @@ package final class SharedAcceptState: Sendable {
         var role = Role.alone
         /// When the role was last published, in monotonic nanoseconds.
         var at: UInt64 = 0
-        /// Until when connections are left to siblings.
+        /// The time until which this instance leaves new connections to other instances, in monotonic nanoseconds.
         var standbyUntil: UInt64 = 0
     }
 

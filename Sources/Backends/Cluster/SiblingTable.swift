@@ -45,7 +45,7 @@ package struct SiblingTable: Sendable {
     mutating func apply(_ view: ClusterView, at time: Duration) {
         let mine = view.members.first { $0.identity == view.local }
         var siblingsByName: [String: Entry] = [:]
-        // Two hosts may share a name by mistake, but not an address as well.
+        // Compare addresses too: two hosts may share a host name by mistake, but not an address.
         for member in view.liveMembers
         where member.metadata.host == mine?.metadata.host && member.address.bytes == mine?.address.bytes {
             let isLocal = member.identity == view.local

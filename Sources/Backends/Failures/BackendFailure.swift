@@ -82,7 +82,7 @@ package enum RequestFingerprint {
         let client = HashKeySource.clientKey(client?.clientNetwork)
         guard let head else { return client }
         return head.withUnsafeReadableBytes { bytes in
-            // `GET /path?query HTTP/1.1`
+            // Extract the path from a request line such as `GET /path?query HTTP/1.1`.
             let target = bytes.drop { $0 != UInt8(ascii: " ") }.dropFirst()
             let path = target.prefix { $0 != UInt8(ascii: "?") && $0 != UInt8(ascii: " ") }
             return XXH64.hash(UnsafeRawBufferPointer(rebasing: path), seed: client)

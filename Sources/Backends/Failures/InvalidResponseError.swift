@@ -4,7 +4,7 @@ package import HTTPWire
 package struct InvalidResponseError: Error, Hashable, Sendable {
     /// A description of the violated rule.
     package let rule: String
-    /// The offending header, if the rule is not specific to one.
+    /// The name of the offending header, unless the rule's description already names it.
     var header: String?
 
     package init(_ rule: String, header: String? = nil) {

@@ -74,9 +74,9 @@ package struct AddressFailover {
     /// Records a connect failure and returns the next step.
     package func failed(_ error: any Error, now: UInt64 = NIODeadline.now().uptimeNanoseconds) -> Step {
         let code = (error as? IOError)?.errnoCode
-        // Local resource exhaustion says nothing about the address.
+        // If this host is out of resources, such as file descriptors, the backend's address is not at fault.
         if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .exhausted(error) }
-        // A different port belongs to a different server.
+        // A failure on an overridden port says nothing about the backend's own port, so do not record it.
         if self.port == nil { self.backend.recordConnectFailure(at: self.address) }
         // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
         let firstError = self.firstError ?? (code == EADDRNOTAVAIL ? nil : error)

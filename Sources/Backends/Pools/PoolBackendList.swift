@@ -12,13 +12,13 @@ package final class PoolBackendList: Sendable {
     package let configured: [Pool.Backend]
     /// The shared state of each backend.
     package let backends: [SharedBackend]
-    /// The gossip key of each backend.
+    /// The hash that identifies each backend in gossip.
     let keys: [BackendKey]
     /// Increases by one with each new list of the pool.
     package let generation: Int
     /// Each backend's index in the previous list, or nil if it is new.
     package let previousIndices: [Int?]
-    /// The backend indices by key; empty for a short list.
+    /// The backend indices by gossip identifier; empty if the list is short enough to search linearly.
     private let indices: [BackendKey: Int]
     /// Whether backends may be missing: the list is empty or a host name does not resolve.
     package let isIncomplete: Bool

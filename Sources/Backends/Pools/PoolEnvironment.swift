@@ -46,7 +46,7 @@ extension PoolSupervisor {
     package struct EventLoopCallbacks {
         /// Sends a snapshot to all event loops.
         package var publish: (PoolSnapshot) -> Void
-        /// Makes queued requests check for a free slot.
+        /// Wakes queued requests so that they check again for a backend with a free connection slot.
         package var wakeQueuedRequests: () -> Void
         /// Closes the remaining TCP streams of a removed backend.
         package var endStreams: (SharedBackend) -> Void

@@ -24,12 +24,12 @@ package struct PoolSettings: Sendable {
     package let idleTimeout: UInt64
     /// How long an idle connection is kept.
     package let keepaliveTimeout: UInt64
-    /// How long both sides of a tunnel may be silent.
+    /// The idle timeout of a tunnel, such as a WebSocket, with no data in either direction.
     package let tunnelTimeout: UInt64
     package let queueLimit: Int
     /// The longest time a request waits in the queue.
     package let queueTimeout: UInt64
-    /// Whether the node is not ready while no backend is usable.
+    /// Whether the node reports itself as not ready when this pool has no usable backend.
     package let isCritical: Bool
     package let isHTTP2: Bool
     /// Whether each backend chooses HTTP/2 or HTTP/1.1 in its TLS handshake.

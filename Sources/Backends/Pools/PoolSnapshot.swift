@@ -21,7 +21,7 @@ package struct PoolSnapshot: Sendable {
     /// Whether each backend's TCP streams must be closed.
     package let endsStreams: [Bool]
 
-    /// Whether all backends are in use and none has requests or TCP streams that must be moved or closed.
+    /// Whether every backend is in service, so no in-flight request needs to fail over and no TCP stream needs closing.
     package var isSteady: Bool {
         !self.keepsConnections.contains(false) && !self.isDown.contains(true) && !self.endsStreams.contains(true)
     }

@@ -11,7 +11,7 @@ extension PoolSupervisor {
         if self.assignChecks(of: self.backends.indices) { self.update() } else { self.scheduleNextEvent() }
     }
 
-    /// Recomputes the assignment for some backends and returns whether any verdict changed.
+    /// Recomputes whether this node health-checks the given backends, and returns whether any health state changed.
     @discardableResult
     func assignChecks(of backends: some Collection<Int>) -> Bool {
         guard self.isRunning, self.shared.pool.healthCheck != nil, !backends.isEmpty else { return false }
@@ -71,14 +71,14 @@ extension PoolSupervisor {
         }
     }
 
-    /// Makes this node check all backends while none is up.
+    /// Makes this node health-check every backend itself while the pool has no healthy backend.
     func updateCheckDemand(isUp: Bool) {
         for index in self.backends.indices where self.backends[index].verdict?.isPoolDown == isUp {
             _ = self.updateVerdict(index) { $0.setPoolDown(!isUp, now: $1) }
         }
     }
 
-    /// Runs the verdicts' due timers and returns whether any verdict changed.
+    /// Fires the due timers of the backends' health states, and returns whether any state changed.
     func tickVerdicts(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
@@ -146,7 +146,7 @@ extension PoolSupervisor {
         let (isUnverifiedUp, isUnverifiedDown) = (
             self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
         )
-        // Usability also depends on whether this node has verified the state itself.
+        // Whether a backend is usable also depends on whether this node's own checks confirm what other members report.
         if isChanged || isBack || wasUnverifiedUp != isUnverifiedUp || wasUnverifiedDown != isUnverifiedDown {
             let isUrgent = self.backends[backend].isDown || !self.isAnyUp
             self.updateSoon(isUrgent: isUrgent)
@@ -236,7 +236,7 @@ extension PoolSupervisor {
     /// Resets a backend's failure streak after its ejection.
     private func ejectionEnded(_ backend: Int) {
         self.backends[backend].shared.failureStreak.recordSuccess()
-        // The reset must not count as a successful request.
+        // Resetting the failure streak must not count as a successful request.
         _ = self.backends[backend].shared.failureStreak.takeSuccess()
         self.backends[backend].downCauses.clearEjection()
         self.log(backend, "backend ejection ended", [:])

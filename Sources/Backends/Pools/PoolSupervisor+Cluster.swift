@@ -138,7 +138,7 @@ extension PoolSupervisor {
         if isChanged { self.update() }
     }
 
-    /// Whether another member had anything in flight when it last reported.
+    /// Whether any other cluster member last reported requests in flight for this pool.
     var hasRemoteLoad: Bool { self.remoteInFlight.values.contains { $0.contains { $0 > 0 } } }
 
     /// The number of requests that other members last reported in flight at a backend.
@@ -189,9 +189,9 @@ extension WaterFilling.Report {
 
 // MARK: Pool-level `max_connections`
 
-/// The pool's limit is divided among the cluster members like a backend's.
+/// Divides the pool's `max_connections` among the cluster members, in the same way as a backend's limit.
 extension PoolSupervisor {
-    /// Recomputes this node's share of the limit from the members' reports.
+    /// Recomputes this node's share of the pool's `max_connections` from the other members' load reports.
     func updateLimitShare() {
         guard let slots = self.shared.requestSlots, let max = self.shared.pool.maxConnections else { return }
         let limit = self.limitShare.limit(

@@ -27,7 +27,7 @@ extension SupervisedBackend {
         return self.drainEnd(after: pool.drainDeadline).map { $0 <= wall } ?? false
     }
 
-    /// When a drain ends the sessions and streams that are left; nil for never.
+    /// The drain deadline, at which remaining sticky sessions and TCP streams are closed; nil if there is none.
     func endOfSessions(of pool: Pool) -> UInt64? {
         self.drainEnd(after: pool.sticky?.drainDeadline ?? pool.drainDeadline)
     }

@@ -3,9 +3,9 @@ import Health
 
 /// Slow start, which ramps up the weight of backends that have just come up.
 extension PoolSupervisor {
-    /// How far a ramp's start may shift without a new snapshot.
+    /// How far the start time of a slow start may shift before a new pool snapshot is published.
     ///
-    /// Members' reports differ by their network delays.
+    /// Members report slightly different times because of network delays.
     private static let startTolerance = Duration.milliseconds(250)
 
     /// The fraction of its weight that a backend gets during slow start.
@@ -16,7 +16,7 @@ extension PoolSupervisor {
     /// The pool's slow start ramp, if configured.
     var slowStart: SlowStartRamp? { self.shared.pool.slowStart.map { SlowStartRamp(window: $0.window) } }
 
-    /// Whether a ramp began, shifted or ended since the current snapshot.
+    /// Whether a backend's slow start began, shifted or ended since the last pool snapshot.
     ///
     /// Health reports can cause that without a state change.
     var isRampStale: Bool {

@@ -48,7 +48,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     package var checkingMembers: [String]
     /// Members whose health reports are ignored.
     var faultyMembers: Set<String> = []
-    /// The live members, in the coordinator's format.
+    /// The live cluster members, in the form that ``PoolCoordinator`` needs for load balancing.
     var members: [WaterFilling.Member] = []
     /// The in-flight counts of other members, by member name and backend index.
     var remoteInFlight: [String: [Int]] = [:]
@@ -234,18 +234,18 @@ package final class PoolSupervisor: @unchecked Sendable {
 
     // MARK: Snapshots
 
-    /// When a new snapshot is made.
+    /// When the next pool snapshot is scheduled to be built.
     private enum PendingUpdate: Int {
         case none
-        /// After a delay proportional to the pool's size.
+        /// The snapshot is built after a delay proportional to the number of backends.
         case later
-        /// At the end of this event loop iteration.
+        /// The snapshot is built at the end of this event loop iteration.
         case now
     }
 
     /// The delay per backend during which changes are batched into one snapshot.
     private static let batchDelayPerBackend = Duration.microseconds(10)
-    /// The shortest delay that is worth a timer.
+    /// The shortest snapshot batching delay for which a timer is scheduled.
     private static let minBatchDelay = Duration.milliseconds(2)
 
     /// Schedules one new snapshot for all backends that change in the meantime.
@@ -264,7 +264,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         if isNow {
             self.eventLoop.execute { finish() }
         } else {
-            // On a slow host, too, snapshots take at most a fifth of the event loop's time.
+            // Scale the delay so that building snapshots takes at most a fifth of the event loop's time.
             let delay = max(batchDelay, self.updateDuration * 4)
             self.eventLoop.scheduleTask(in: .nanoseconds(Int64(clamping: delay.nanoseconds))) { finish() }
         }

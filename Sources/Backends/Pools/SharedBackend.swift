@@ -25,7 +25,7 @@ package final class SharedBackend: Sendable {
     package let name: String
     /// The configured address.
     package let endpoint: Endpoint
-    /// The key that identifies the backend in gossip.
+    /// The hash that identifies the backend in gossip.
     let key: BackendKey
     /// Exact number of exchanges in flight on this node.
     package let load = BackendLoad()

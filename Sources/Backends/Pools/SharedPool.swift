@@ -20,11 +20,11 @@ package final class SharedPool: Sendable {
     package let backendStates: NIOLockedValueBox<[BackendState]>
     /// Whether this node has itself reached a usable backend.
     ///
-    /// Accessed like `states`.
+    /// Written by the pool's supervisor and read by the admin API.
     package let isServing: NIOLockedValueBox<Bool>
     /// The number of backends without a local health check result.
     ///
-    /// Accessed like `states`.
+    /// Written by the pool's supervisor and read by the admin API.
     package let uncheckedCount = NIOLockedValueBox(0)
     /// Whether a backend is up or every backend has been checked.
     package var canServe: Bool { self.backendStates.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
@@ -200,10 +200,11 @@ package final class SharedPool: Sendable {
         return oldest < .max ? best : nil
     }
 
-    /// The event loop to try next when no request of one loop can use the free slots; nil after the last one.
+    /// The next event loop to wake if no request queued on loop `local` can use the free connection slots; nil after
+    /// the last one.
     package func loop(behind local: Int) -> Int? {
         let times = self.oldestByLoop.map { $0.time.load(ordering: .sequentiallyConsistent) }
-        // A loop without a waiting request comes before all others.
+        // If the local event loop has no queued request, sort it first, so that every other loop is tried after it.
         let own = times[local] == .max ? (0, -1) : (times[local], local)
         return times.indices.filter { times[$0] < .max && (times[$0], $0) > own }.min { times[$0] < times[$1] }
     }

@@ -23,7 +23,7 @@ package struct SupervisedBackend: Sendable {
     @Boxed package var passedCheckAt: Duration?
     package var downCauses = DownCauses()
     package var overrides = BackendOverrides()
-    /// Nil until the backend first reaches the failure threshold.
+    /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
     @Boxed var ejection: PassiveEjection?
     /// When the ejection limit was last logged for this backend.
     @Boxed var ejectionLimitLoggedAt: Duration?
@@ -40,7 +40,7 @@ package struct SupervisedBackend: Sendable {
     var isUsable = false
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsSessions = false
-    /// When a drain ends the sessions and streams that are left, in milliseconds since 1970; nil for never.
+    /// The drain deadline for remaining sticky sessions and TCP streams, in Unix milliseconds; nil if there is none.
     @Boxed package var sessionsEnd: UInt64?
     /// Whether the backend's TCP streams must be closed.
     var endsStreams = false

@@ -39,8 +39,8 @@ package struct StickySession {
 
     /// The index of the backend named by a valid cookie.
     package var backend: Int?
-    /// The backend indices of the configuration entry that the cookie names, if it was issued before the entry had
-    /// several addresses.
+    /// The indices of the backends that the cookie's configured backend has since expanded to, now that it has several
+    /// addresses.
     package var entryBackends: [Int] = []
     /// When Apus issued the cookie, in Unix seconds.
     var issuedAt: UInt32 = 0

@@ -21,13 +21,14 @@ package final class StickyTable: Sendable {
     /// Hashes of the backend names, used to choose a fallback backend.
     package let nameHashes: [UInt64]
     private let keys: [StickyKey]
-    /// For each key, the backend index by tag.
+    /// For each cookie signing key, a map from a backend's cookie tag to its index.
     private let backendIndexByTag: [[StickyKey.Tag: Int]]
-    /// For each key, the backend indices of a configuration entry by the entry's tag.
+    /// For each cookie signing key, a map from a configured backend's cookie tag to the indices of the backends it
+    /// expands to.
     private let entryBackendsByTag: [[StickyKey.Tag: [Int]]]
-    /// For each backend, its tag under each key.
+    /// For each backend, its cookie tag under each signing key.
     private let tags: [[StickyKey.Tag]]
-    /// The same tags by backend name.
+    /// Each backend's cookie tags, by backend name.
     private let tagsByName: [String: [StickyKey.Tag]]
     /// The tags of removed backends.
     private let removedTags: Set<StickyKey.Tag>
@@ -171,7 +172,7 @@ package final class StickyTable: Sendable {
                 self.isClustered && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
             if session.result == .removed, mayBeNewBackend {
                 session.isKnownElsewhere = true
-                // The same key on all nodes that do not know the backend.
+                // Hash the cookie's tag, so that all nodes that do not know its backend pick the same fallback backend.
                 session.fallbackKey = content.tag.bytes.withUnsafeBytes { XXH64.hash($0) }
             }
             return
@@ -192,11 +193,14 @@ package final class StickyTable: Sendable {
             session.result = .kept
             return
         }
-        // A tag in an application's cookie has no signature, so an unknown one may be anything.
+        // A backend tag in an application's cookie is unsigned, so an unknown one counts as invalid rather than
+        // removed.
         session.result = self.isProxyCookie ? .removed : .invalid
     }
 
-    /// Chooses one of an entry's backends by rendezvous hashing, so a key keeps its backend while that exists.
+    /// Chooses among the backends that one configured backend expands to.
+    ///
+    /// Rendezvous hashing keeps a session on the same backend for as long as that backend exists.
     package func chooseBackend(of entry: [Int], key: UInt64) -> Int? {
         entry.max { one, other in
             (key ^ self.nameHashes[one]) &* Self.hashMultiplier < (key ^ self.nameHashes[other]) &* Self.hashMultiplier

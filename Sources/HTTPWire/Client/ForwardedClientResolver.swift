@@ -1,8 +1,8 @@
 /// Determines the real client from the forwarding headers of trusted proxies.
 package enum ForwardedClientResolver {
-    /// The maximum number of proxy hops to follow.
+    /// The maximum number of proxy hops to follow in forwarding headers.
     ///
-    /// Real chains are under a tenth of this.
+    /// Real proxy chains are over ten times shorter.
     package static let maxHops = 64
 
     /// Resolves the client of the last parsed request, which came from a trusted proxy.
@@ -113,7 +113,7 @@ package enum ForwardedClientResolver {
     }
 
     private static func firstItem(_ list: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        // Proxies append to such a list, so its first item is the client's.
+        // Each proxy appends to a forwarding header, so the first list item describes the original client.
         ForwardedAddress.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
     }
 

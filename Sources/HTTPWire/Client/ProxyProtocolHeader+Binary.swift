@@ -1,6 +1,6 @@
 import Base
 
-/// Version 2: the signature, version and command, family and protocol, a length, addresses, and then values (TLVs).
+/// Parses the binary PROXY v2 header: signature, version and command, family and protocol, length, addresses and TLVs.
 extension ProxyProtocolHeader {
     private static let fixedLength = 16
 
@@ -38,7 +38,7 @@ extension ProxyProtocolHeader {
             switch bytes[start] {
             case 0x01: applicationProtocol = Self.printableString(value)
             case 0x02: authority = Self.host(value)
-            // The lowest bit: PP2_CLIENT_SSL.
+            // In the SSL TLV, the lowest flag bit (PP2_CLIENT_SSL) says that the client used TLS.
             case 0x20: if let flags = value.first { isSecure = flags & 1 != 0 }
             default: break
             }
@@ -46,7 +46,7 @@ extension ProxyProtocolHeader {
         }
     }
 
-    /// A host without a port, in lower case; nil for anything else.
+    /// Parses a TLV value as a lowercase host name without a port; nil if it is invalid.
     private static func host(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
         let name = UnsafeRawBufferPointer(rebasing: value)
         guard let base = name.baseAddress, (1...255).contains(name.count),
@@ -55,7 +55,7 @@ extension ProxyProtocolHeader {
         return String(decoding: name, as: UTF8.self).lowercased()
     }
 
-    /// A name of visible ASCII; nil for anything else.
+    /// Decodes a TLV value as a string; nil unless it consists of visible ASCII.
     private static func printableString(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
         guard (1...255).contains(value.count), value.allSatisfy({ (0x21...0x7E).contains($0) }) else { return nil }
         return String(decoding: value, as: UTF8.self)

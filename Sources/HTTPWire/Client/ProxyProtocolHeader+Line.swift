@@ -1,6 +1,8 @@
 import Base
 
-/// Version 1: `PROXY TCP4 192.0.2.1 192.0.2.2 1000 80` and CRLF, one space between two words, 107 bytes at most.
+/// Parses the PROXY v1 text line, such as `PROXY TCP4 192.0.2.1 192.0.2.2 1000 80`.
+///
+/// Its fields are separated by single spaces, it ends in CRLF, and it is at most 107 bytes long.
 extension ProxyProtocolHeader {
     private static let maxLine = 107
 
@@ -48,7 +50,9 @@ extension ProxyProtocolHeader {
         )
     }
 
-    /// An address in the text form of its family: TCP6 may have a mapped one, TCP4 has four octets.
+    /// Parses an IP address of a PROXY v1 line.
+    ///
+    /// TCP4 requires dotted IPv4; TCP6 also allows an IPv4-mapped address.
     private static func address(_ word: Slice<UnsafeRawBufferPointer>, isV4: Bool) -> IPAddress? {
         guard word.contains(Octet.colon) != isV4 else { return nil }
         return IPAddress(text: UnsafeRawBufferPointer(rebasing: word))

@@ -58,7 +58,8 @@ package struct CookiePairs {
         let ones: UInt64 = 0x0101_0101_0101_0101
         var index = start
         while index + 8 <= list.count {
-            // A semicolon becomes a zero byte, which the subtraction gives a high bit that it did not have.
+            // XOR turns each semicolon into a zero byte. The subtraction below detects a zero byte by setting its high
+            // bit.
             let word = list.loadUnaligned(fromByteOffset: index, as: UInt64.self) ^ (ones &* UInt64(Octet.semicolon))
             if (word &- ones) & ~word & (ones << 7) != 0 { break }
             index += 8

@@ -14,9 +14,9 @@ package enum StickyCookieTag {
     /// - Returns: ``length`` bytes.
     package static func bytes(token: [UInt8]) -> [UInt8] { prefix + token + [end] }
 
-    /// The token of a value's tag; nil when the value does not begin with one.
+    /// Returns the backend token from a cookie value's sticky session tag; nil if the value is untagged.
     ///
-    /// The tag of a quoted value is inside the quotes; earlier versions put it before them.
+    /// In a quoted value the tag is inside the quotes; earlier releases put it before them.
     package static func token(of value: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         let start = value.first == Octet.quote ? 1 : 0
         let tag = value.dropFirst(start).prefix(length)

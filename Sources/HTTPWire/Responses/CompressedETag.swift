@@ -15,7 +15,8 @@ package enum CompressedETag {
     package static func restoringOriginals(_ head: UnsafeRawBufferPointer) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
-        // With Range, a match would make the client append uncompressed bytes to compressed ones.
+        // In a Range request, matching the original ETag would make the client append uncompressed bytes to compressed
+        // ones.
         let hasRange = HeaderLines(head).contains { $0.isNamed("range") }
         for line in HeaderLines(head) {
             guard line.isNamed("if-none-match") || (line.isNamed("if-match") && !hasRange),

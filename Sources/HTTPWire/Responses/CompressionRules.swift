@@ -49,7 +49,8 @@ package struct CompressionRules: Sendable {
         // The status follows `HTTP/1.1 `.
         let status = head.dropFirst(9).prefix(3)
         if status.elementsEqual("304".utf8) { return self.notModifiedAction(head, cachedETags: cachedETags()) }
-        // Byte ranges refer to the uncompressed representation.
+        // Never compress a 206, whose byte ranges refer to the uncompressed representation, or a 204, which has no
+        // body.
         guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .passThrough }
         let headers = CompressionHeaders(head)
         guard !headers.forbidsTransform, headers.contentLength.map({ $0 >= self.minSize }) ?? true,
@@ -112,7 +113,7 @@ private struct CompressionHeaders {
             case UInt8(ascii: "v") where line.isNamed("vary"):
                 self.variesByEncoding = self.variesByEncoding || Self.list(line.value, has: ["accept-encoding", "*"])
             case UInt8(ascii: "t") where line.isNamed("transfer-encoding"): self.isChunked = true
-            // Trailers would be lost with the body's framing; digests are those of the uncompressed bytes.
+            // Compression would drop the trailers and invalidate digests of the uncompressed body.
             case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
                 UInt8(ascii: "r") where line.isNamed("repr-digest"):
                 self.forbidsTransform = true
@@ -154,7 +155,7 @@ private struct CompressionHeaders {
             copied = range.upperBound
         }
         if let tag = self.etag {
-            // A weak ETag is valid for both representations.
+            // A weak ETag needs no suffix: it is valid for both the compressed and the uncompressed response.
             output += UnsafeRawBufferPointer("ETag: ")
             if tag.first == Octet.quote { output += CompressedETag.make(of: tag, in: coding) } else { output += tag }
             output += UnsafeRawBufferPointer("\r\n")

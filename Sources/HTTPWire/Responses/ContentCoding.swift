@@ -1,8 +1,8 @@
 /// The content codings supported for response compression.
 package enum ContentCoding: UInt8, Sendable, CaseIterable {
-    /// RFC 1952.
+    /// The gzip format (RFC 1952).
     case gzip
-    /// RFC 8878.
+    /// The Zstandard format (RFC 8878).
     case zstd
 
     /// The name in Accept-Encoding and Content-Encoding.

@@ -1,6 +1,6 @@
 /// Parses a list with q-values, such as Accept or Accept-Encoding (RFC 9110 section 12.4.2).
 struct QualityValueList: Sequence, IteratorProtocol {
-    /// A member without its parameters.
+    /// One list item, such as `gzip` or `text/html`, with its q-value but no other parameters.
     struct Member {
         let name: UnsafeRawBufferPointer
         /// The q-value in thousandths, from 0 (not acceptable) to 1,000.

@@ -128,7 +128,7 @@ package struct ResponseURLRewrite: Sendable {
             let start = text[..<(text.count - uri.path.count)]
             return path.elementsEqual(uri.path) ? nil : start.isEmpty ? Self.relativeReference(path) : start + path
         }
-        // Neither the client nor the backend uses TLS here, so this is a redirect to TLS, and has to stay one.
+        // If neither the client nor the backend uses TLS, an https URL is a deliberate redirect, so keep its scheme.
         guard uri.isSecure, !context.isSecure, !context.isBackendSecure else { return Self.relativeReference(path) }
         let host = context.host.withUnsafeBytes { Array(Self.withoutPort($0)) }
         return host.isEmpty ? nil : Array("https://".utf8) + host + path

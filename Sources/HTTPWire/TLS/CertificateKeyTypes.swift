@@ -51,7 +51,7 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
             for suite in suites.uint16Values { named.formUnion(Self.keyTypesImplied(by: suite)) }
             kinds.formIntersection(named)
         }
-        // A client that supports none gets the default certificate, and then an alert.
+        // A client that supports no known key type gets the default certificate, and then a TLS alert.
         self = kinds.isEmpty ? .all : kinds
     }
 

@@ -10,18 +10,18 @@ package struct ClientHelloReader: Sendable {
         case absent
     }
 
-    /// The maximum ClientHello size, excluding its header.
+    /// The maximum ClientHello size in bytes, excluding the handshake header.
     ///
-    /// This matches BoringSSL, and so most of the web.
+    /// BoringSSL, which serves much of the web, has the same limit.
     package static let maxLength = 16_384
     /// The maximum input size, which stops an endless stream of tiny records.
     package static let maxBytes = 2 * maxLength
 
-    /// The lengths of the headers of a record, and of a handshake message.
+    /// The header sizes of a TLS record and of a handshake message, in bytes.
     private static let recordHeaderLength = 5
     private static let messageHeaderLength = 4
 
-    /// Where the next record begins.
+    /// The input offset of the next TLS record.
     private var position = 0
     /// The handshake message received so far.
     private var message: [UInt8] = []

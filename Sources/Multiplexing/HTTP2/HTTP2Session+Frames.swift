@@ -3,7 +3,7 @@ import HTTPWire
 
 /// Handles libnghttp2's callbacks for inbound frames.
 extension HTTP2Session {
-    /// The callback result that lets the library continue.
+    /// The callback return value that tells libnghttp2 to continue.
     private static let callbackSuccess: Int32 = 0
 
     func frameBegins(_ head: nghttp2_frame_hd) -> Int32 {
@@ -19,7 +19,7 @@ extension HTTP2Session {
         return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
-    /// The error for an illegal client HEADERS frame that the library would ignore, if any.
+    /// The error for an illegal client HEADERS frame that libnghttp2 would ignore, if any.
     ///
     /// Frames on streams that closed before the most recent one are ignored, as RFC 9113 section 5.1 allows.
     private func errorForHeadersFrame(on id: Int32) -> HTTP2ErrorCode? {
@@ -50,7 +50,7 @@ extension HTTP2Session {
         guard let delegate = self.delegate else { return }
         self.recordStreamID(id)
         guard self.admitsRequest() else {
-            // RFC 9113 section 8.7.
+            // REFUSED_STREAM tells the client that the request is safe to retry (RFC 9113 section 8.7).
             nghttp2_submit_rst_stream(self.handle, 0, id, HTTP2ErrorCode.refusedStream.rawValue)
             return
         }
@@ -65,7 +65,7 @@ extension HTTP2Session {
         self.section = (section, stream)
     }
 
-    /// Passes a received header to the current section.
+    /// Adds a received header to the header or trailer section being decoded.
     func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         self.unretainedSection?._withUnsafeGuaranteedRef { $0.headerArrived(name, value) }
     }
@@ -128,7 +128,7 @@ extension HTTP2Session {
         return self.goAwayCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
-    /// Handles the library closing a stream.
+    /// Handles libnghttp2 closing a stream.
     func streamEnds(_ id: Int32, _ code: UInt32) {
         guard let stream = self.stream(id) else { return }
         nghttp2_session_set_stream_user_data(self.handle, id, nil)
@@ -145,7 +145,7 @@ extension HTTP2Session {
         delegate?.drainOutbound(into: target)
         self.bytesWritten += count
         self.enqueueEvents(stream, .writable)
-        // Tiny windows force one frame for every few bytes.
+        // Detect tiny flow control windows, which force a DATA frame for every few bytes.
         let isTiny = count < 256 && delegate?.pendingOutboundBytes ?? 0 > 0
         if !isTiny {
             self.floodLimiter.addCredit()

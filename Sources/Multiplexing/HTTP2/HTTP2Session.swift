@@ -11,7 +11,7 @@ package final class HTTP2Session: MultiplexedSession {
     let scheme: StaticString
     private(set) var handle: OpaquePointer?
 
-    /// The section that is being received, and its stream.
+    /// The header or trailer section being received, and its stream.
     var section: (text: HeaderSection, stream: HTTP2Stream)? {
         didSet { self.unretainedSection = self.section.map { Unmanaged.passUnretained($0.text) } }
     }
@@ -35,7 +35,7 @@ package final class HTTP2Session: MultiplexedSession {
     // Shutdown.
     /// The ID of the last client stream that was accepted.
     package internal(set) var lastStreamID: Int32 = 0
-    /// The code passed to ``end(_:)``; nil if the connection is open or the library closed it.
+    /// The code passed to ``end(_:)``; nil if the connection is open or libnghttp2 closed it.
     package private(set) var goAwayCode: HTTP2ErrorCode?
     /// The client's highest stream ID, and the range of IDs that it skipped most recently.
     private var clientStreamIDs: (last: Int32, leftOut: Range<Int32>) = (-1, 0..<0)
@@ -43,7 +43,7 @@ package final class HTTP2Session: MultiplexedSession {
     var lastEndedStreamID: Int32 = -1
     /// The type of the last frame received.
     var lastFrameType: UInt8 = 0
-    /// Whether further output from the library is discarded.
+    /// Whether further output from libnghttp2 is discarded.
     private var discardsOutput = false
 
     // Output.
@@ -51,7 +51,7 @@ package final class HTTP2Session: MultiplexedSession {
     var bytesWritten = 0
     /// Whether output remains that did not fit in the buffer.
     package internal(set) var hasMoreOutput = false
-    /// The part of the library's output that did not fit.
+    /// The serialized frames from libnghttp2 that did not fit in the output buffer.
     private var overflowBytes = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Serialized frames, such as GOAWAY, that bypass libnghttp2.
     private var injectedFrames: [UInt8] = []
@@ -124,7 +124,7 @@ package final class HTTP2Session: MultiplexedSession {
 
     /// Whether the client skipped this stream ID and may no longer use it (RFC 9113 section 5.1.1).
     ///
-    /// The library ignores HEADERS on such a stream, because it cannot tell them from frames racing with a reset.
+    /// libnghttp2 ignores HEADERS on such a stream, because it cannot tell them from frames racing with a reset.
     func isSkippedStreamID(_ id: Int32) -> Bool { self.clientStreamIDs.leftOut.contains(id) }
 
     package override func connectionEnded() {
@@ -165,7 +165,7 @@ package final class HTTP2Session: MultiplexedSession {
 
     /// Sends GOAWAY with the last accepted stream ID, or 2^31 - 1 to allow streams in flight (RFC 9113 section 6.8).
     ///
-    /// The frame bypasses the library, which would otherwise ignore in-flight streams that must be served or refused.
+    /// The frame bypasses libnghttp2, which would otherwise ignore in-flight streams that must be served or refused.
     package func sendGoAway(lastStreamID: Int32, _ code: HTTP2ErrorCode = .noError) {
         self.injectedFrames += [0, 0, 8, 7, 0, 0, 0, 0, 0]
         for number in [UInt32(lastStreamID), code.rawValue] {
@@ -218,7 +218,7 @@ package final class HTTP2Session: MultiplexedSession {
         return self.bytesWritten
     }
 
-    /// Copies as many bytes as fit to the output buffer and keeps the rest in `overflow`.
+    /// Copies as many bytes as fit to the output buffer and keeps the rest in `overflowBytes`.
     func appendOutput(_ bytes: UnsafeRawBufferPointer) {
         let count = min(bytes.count, self.outputBuffer.count - self.bytesWritten)
         if count > 0 {
@@ -230,7 +230,7 @@ package final class HTTP2Session: MultiplexedSession {
         if !self.overflowBytes.isEmpty { self.hasMoreOutput = true }
     }
 
-    /// Resets the streams that are due; returns whether there were any.
+    /// Resets the streams in `pendingResets`, and returns whether there were any.
     private func submitPendingResets() -> Bool {
         guard !self.pendingResets.isEmpty else { return false }
         let streams = self.pendingResets

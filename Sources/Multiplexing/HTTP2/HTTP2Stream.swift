@@ -45,7 +45,7 @@ package final class HTTP2Stream: MessageStream {
     }
 
     override func messageWasWritten() {
-        // Request HEADERS are queued after other frames, so wait until the library asks for the body before ending.
+        // Request HEADERS are queued after other frames, so wait until libnghttp2 asks for the body before ending.
         guard self.delegate?.pendingOutboundBytes == 0, self.session.isServer || self.isBodyDeferred else { return }
         // HEADERS are not flow-controlled, so they can end the stream when the window is closed.
         if self.trailers != nil || !self.hasSendWindow { self.submitEnd() }
@@ -54,7 +54,7 @@ package final class HTTP2Stream: MessageStream {
     /// Ends the outbound message with a HEADERS frame after the body.
     private func submitEnd() {
         let trailers = self.trailers.take()
-        // The stream of a malformed request ends with a reset instead.
+        // The stream of a malformed request ends with RST_STREAM instead of END_STREAM.
         if trailers != nil || self.inboundState != .malformed {
             (trailers ?? []).withUnsafeBytes { text in
                 let headerList = self.headerList(of: text)
@@ -65,7 +65,7 @@ package final class HTTP2Stream: MessageStream {
         self.session.markSent(self)
     }
 
-    /// The library's body read callback.
+    /// libnghttp2's body read callback.
     ///
     /// Returns a byte count up to `most`, or a deferred or pause code.
     func readBody(_ most: Int, _ flags: inout UInt32) -> Int {

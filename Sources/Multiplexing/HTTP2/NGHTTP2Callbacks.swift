@@ -2,9 +2,9 @@ import CNGHTTP2
 
 /// The libnghttp2 callbacks and options shared by all sessions.
 ///
-/// The library copies both when a session is created.
+/// libnghttp2 copies both when a session is created.
 enum NGHTTP2Callbacks {
-    /// Immutable after creation and never freed.
+    /// The libnghttp2 session options, which are immutable after creation and never freed.
     nonisolated(unsafe) static let options: OpaquePointer? = {
         var options: OpaquePointer?
         nghttp2_option_new(&options)
@@ -14,8 +14,8 @@ enum NGHTTP2Callbacks {
         nghttp2_option_set_no_http_messaging(options, 1)
         // Otherwise libnghttp2 retains closed streams for its priority tree: 30 KiB per connection after a page load.
         nghttp2_option_set_no_closed_streams(options, 1)
-        // Enough for the largest heads that can be configured. The library counts a frame again for each read that ends within
-        // the frame's header.
+        // These limits allow the largest configurable headers. libnghttp2 counts a frame again for each read that ends
+        // inside the frame's header.
         nghttp2_option_set_max_send_header_block_length(options, 2 << 20)
         nghttp2_option_set_max_continuations(options, 2 * (1 << 20) / 16_384)
         // Effectively unlimited, because ``RapidResetLimiter`` enforces a limit that also credits completed requests.
@@ -23,7 +23,7 @@ enum NGHTTP2Callbacks {
         return options
     }()
 
-    /// Immutable after creation and never freed.
+    /// The libnghttp2 callback table, which is immutable after creation and never freed.
     nonisolated(unsafe) static let callbacks: OpaquePointer? = {
         var callbacks: OpaquePointer?
         nghttp2_session_callbacks_new(&callbacks)
@@ -87,17 +87,17 @@ enum NGHTTP2Callbacks {
 
     /// Calls `body` with a callback's session.
     ///
-    /// No retain is needed, because the library's caller holds a reference.
+    /// No retain is needed, because libnghttp2's caller holds a reference.
     @inline(__always)
     private static func withSession<Result>(
         _ userData: UnsafeMutableRawPointer?,
         _ body: (HTTP2Session) -> Result
     ) -> Result {
-        // Each session passes itself as the user data of the library's session.
+        // Each session passes itself as the user data of libnghttp2's session.
         Unmanaged<HTTP2Session>.fromOpaque(userData.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 
-    /// Calls `body` with a callback's stream, which its session retains until the library closes it.
+    /// Calls `body` with a callback's stream, which its session retains until libnghttp2 closes it.
     @inline(__always)
     private static func withStream<Result>(_ owner: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result) -> Result
     {

@@ -2,7 +2,7 @@ import CQUIC
 
 /// The QUIC and HTTP/3 library callbacks shared by all sessions.
 enum HTTP3Callbacks {
-    /// Immutable after creation and never freed.
+    /// The QUIC and HTTP/3 callback table, which is immutable after creation and never freed.
     nonisolated(unsafe) static let events: UnsafePointer<quic_events> = {
         var events = quic_events()
         addConnectionEvents(to: &events)

@@ -11,7 +11,7 @@ package final class HTTP3Session: MultiplexedSession {
         case open
         /// Closing locally; the final packet has not been produced yet.
         case closing
-        /// Closed locally.
+        /// This server has closed the connection.
         case closed
         /// Closed by the client, or its first packet was unreadable.
         case closedByPeer
@@ -32,7 +32,7 @@ package final class HTTP3Session: MultiplexedSession {
     package private(set) var connectionIDs: [ConnectionID] = []
     /// Whether there is new output for ``writeOutput(into:now:)``.
     package private(set) var hasOutput = false
-    /// Kept for the TLS library during the handshake.
+    /// The server certificate and private key, retained while the TLS library performs the handshake.
     private var identity: QUICIdentity?
     /// The streams that the QUIC and HTTP/3 libraries still reference.
     ///
@@ -86,7 +86,7 @@ package final class HTTP3Session: MultiplexedSession {
         return self.handle != nil
     }
 
-    /// Runs a library call that generates output.
+    /// Calls the QUIC library with the connection handle, for an operation that produces packets to send.
     func withHandle(_ call: (OpaquePointer?) -> Void) {
         self.hasOutput = true
         call(self.handle)
@@ -222,7 +222,7 @@ package final class HTTP3Session: MultiplexedSession {
 
     /// Enables keep-alive, which prevents an idle timeout while the client waits for a response.
     package func setKeepAlive(_ isEnabled: Bool) {
-        // Chromium gives up after 30 s of silence.
+        // Send a keep-alive at least every 10 s, because Chromium closes a connection after 30 s without packets.
         quic_keep_alive(self.handle, isEnabled ? min(10_000_000_000, self.configuration.timeouts.idle / 3) : 0)
     }
 
@@ -286,7 +286,7 @@ package final class HTTP3Session: MultiplexedSession {
         }
     }
 
-    /// Resets the streams that are due; returns whether there were any.
+    /// Resets the streams in `pendingResets`, and returns whether there were any.
     private func finishResets() -> Bool {
         guard !self.pendingResets.isEmpty else { return false }
         let streams = self.pendingResets
@@ -300,7 +300,7 @@ package final class HTTP3Session: MultiplexedSession {
 ///
 /// Called from within session methods.
 package protocol QUICSessionDelegate: AnyObject {
-    /// Registers a new connection ID and returns it with its key.
+    /// Registers a new connection ID and returns it with the QUIC key set that encrypted it.
     ///
     /// Nil closes the connection.
     func issueID() -> (id: ConnectionID, key: QUICKeys.Key)?

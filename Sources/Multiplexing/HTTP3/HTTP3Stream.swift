@@ -8,14 +8,14 @@ final class HTTP3Stream: MessageStream {
 
     let id: Int64
     private unowned(unsafe) let session: HTTP3Session
-    /// The section being received, or waiting for ``deliverPendingHead(endsStream:)``.
+    /// The header or trailer section being received, or waiting for ``deliverPendingHead(endsStream:)``.
     private var section: HeaderSection?
     /// The section's size so far, including per-header overhead.
     private var sectionSize = 0
     private var isHeadPending = false
     /// Body chunks retained for retransmission, oldest first.
     private var unacknowledgedChunks: [UnsafeMutableRawBufferPointer] = []
-    /// The acknowledged bytes of the first chunk.
+    /// The number of bytes that the client has acknowledged in the oldest unacknowledged chunk.
     private var acknowledgedBytes = 0
     private var isClosedByLibrary = false
 

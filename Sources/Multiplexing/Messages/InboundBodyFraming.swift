@@ -7,7 +7,7 @@ enum InboundBodyFraming: Equatable {
     case length(UInt64)
     /// Each received buffer becomes a chunk.
     case chunked
-    /// The bytes belong to another protocol, and are forwarded unchanged.
+    /// The stream is a tunnel, such as a WebSocket, whose bytes are forwarded unchanged.
     case tunnel
 
     /// Whether all announced bytes have arrived, or there is no body.

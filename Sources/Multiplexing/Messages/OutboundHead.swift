@@ -84,7 +84,7 @@ struct OutboundHead {
             self.add(header, to: headerList)
         }
         guard self.length > 0 else { return nil }
-        // Some gRPC implementations reject calls without this header.
+        // Some gRPC servers reject calls without `te: trailers`.
         if self.isGRPC { headerList.add(UnsafeRawBufferPointer("te"), UnsafeRawBufferPointer("trailers")) }
         if let upgrade = self.upgrade {
             self.upgradeRequest = UpgradeRequest(name: String(decoding: upgrade, as: UTF8.self), key: self.webSocketKey)
@@ -129,7 +129,7 @@ struct OutboundHead {
         headerList.add(header.name, header.value, isSensitive: isSensitive)
     }
 
-    /// Records values such as the WebSocket key.
+    /// Saves header values that are needed later, such as Sec-WebSocket-Key.
     private mutating func inspect(_ header: SerializedHeader) {
         switch header.name.count {
         case 12 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("content-type")):

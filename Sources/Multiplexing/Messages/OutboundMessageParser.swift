@@ -15,14 +15,16 @@ struct OutboundMessageParser {
         case trailer(Int)
         /// This many bytes of framing, after which the message is complete.
         case end(Int)
-        /// There are no usable bytes.
+        /// The input has no bytes that can be converted to frames.
         case nothing
-        /// The bytes are not in the proxy's output format.
+        /// The bytes are not HTTP/1.1 as the proxy serializes it.
         case malformed
     }
 
     private enum State {
-        /// Before a head. Can transition to all others.
+        /// Expecting a message head.
+        ///
+        /// Any other state can follow.
         case head
         /// This many body bytes remain.
         ///

@@ -9,20 +9,20 @@
 /// | 17 | the slot (the socket's index among those on its port), XOR byte 1 |
 /// | 18, 19 | a copy of bytes 2 and 3, which lets the kernel tell these IDs from client-chosen ones |
 package struct ConnectionID: Hashable, Sendable {
-    /// The role of a packet with a node-issued ID.
+    /// Whether a packet comes directly from a client or is relayed between hosts, as encoded in its connection ID.
     package enum Kind: UInt8 {
         /// A packet sent directly by a client.
         case client = 0x33
         /// A client packet relayed by another host.
         case forwarded = 0x53
-        /// A packet that another host is to send to its client.
+        /// A server packet relayed back to the host that the client reached, which sends it on to the client.
         case returned = 0x73
     }
 
     package static let size = 20
-    /// The offsets of the slot byte and of the byte that masks it.
+    /// The offsets in a connection ID of the socket index byte and of the byte that it is XORed with.
     package static let slotOffsets = (slot: 17, mask: 1)
-    /// The offsets of the two check bytes and of their copy.
+    /// The offsets of two bytes and of their copy, by which the kernel recognizes a connection ID that a node issued.
     package static let checkOffsets = (original: 2, copy: 18)
 
     /// The zero-padded ID, with its length in the last byte.

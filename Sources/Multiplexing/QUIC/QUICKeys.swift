@@ -9,12 +9,14 @@ package struct QUICSocketGroupID: Hashable, Sendable {
     package struct Owner: Hashable, Sendable {
         let bytes: [UInt8]
 
-        /// A host, whose instances share sockets that outlive each of them.
+        /// Identifies a host as the socket owner.
+        ///
+        /// Its Apus instances share sockets that outlive each instance.
         package static func host(_ name: String) -> Self {
             Self(bytes: QUICSocketGroupID.hash("host \(name)", count: 6))
         }
 
-        /// A node that has opened sockets itself.
+        /// Identifies a node as the socket owner, for sockets that it opened itself.
         package static func node(_ name: String) -> Self {
             Self(bytes: QUICSocketGroupID.hash("node \(name)", count: 6))
         }
@@ -31,7 +33,7 @@ package struct QUICSocketGroupID: Hashable, Sendable {
         self.address = Self.hash(address, count: 2)
     }
 
-    /// Reads the first ten bytes of an ID's block.
+    /// Decodes the socket group from the first ten bytes of a connection ID's decrypted AES block.
     fileprivate init(block: [UInt8]) {
         self.owner = Owner(bytes: Array(block[0..<6]))
         self.port = UInt16(block[6]) << 8 | UInt16(block[7])
@@ -49,7 +51,7 @@ package struct QUICSocketGroupID: Hashable, Sendable {
 
 /// The QUIC keys, which every node derives identically from the cluster key.
 package struct QUICKeys: Sendable {
-    /// The keys derived from one secret.
+    /// The keys for connection IDs, tokens, session tickets and packet relaying, all derived from one secret.
     package struct Key: Sendable {
         fileprivate let connectionIDCipher: AES128
         /// The secret for address validation tokens.
@@ -58,7 +60,7 @@ package struct QUICKeys: Sendable {
         let statelessResetSecret: [UInt8]
         /// The key for TLS session tickets.
         let ticketKey: [UInt8]
-        /// Authenticates packets between hosts.
+        /// The HMAC that authenticates QUIC packets relayed between hosts.
         let relayMAC: HMACSHA256
 
         fileprivate init(_ secret: SymmetricKey) {

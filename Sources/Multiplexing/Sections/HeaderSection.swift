@@ -30,13 +30,13 @@ class HeaderSection {
         }
     }
 
-    /// Appends a header to the translation.
+    /// Appends a received header to the HTTP/1.1 form of the section.
     func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {}
 
     /// Delivers the completed section to its stream.
     func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {}
 
-    /// Throws any earlier violation, or else completes the section.
+    /// Throws the protocol violation found in an earlier header, if any; otherwise delivers the section to its stream.
     final func finish(_ stream: MessageStream, endsStream: Bool) throws(Violation) {
         if let violation = self.violation { throw violation }
         do throws(HeaderSectionError) {

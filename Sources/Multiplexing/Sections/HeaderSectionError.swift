@@ -17,7 +17,7 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     case malformedPath
     /// The status is not a number from 100 to 999, or it is 101.
     case malformedStatus
-    /// Neither `http` nor `https`.
+    /// The `:scheme` pseudo-header is neither `http` nor `https`.
     case unknownScheme
     /// A hop-by-hop header such as Connection.
     case connectionSpecificHeader
@@ -43,8 +43,8 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
         case .repeatedPseudoHeader: "duplicate :status"
         case .misplacedPseudoHeader: "pseudo-header after regular headers"
         case .missingPseudoHeader: "missing :status"
-        case .malformedMethod: "the method is not a token"
-        case .malformedPath: "the path is malformed"
+        case .malformedMethod: "invalid :method pseudo-header (not a token)"
+        case .malformedPath: "invalid :path pseudo-header"
         case .malformedStatus: "invalid :status (must be 100 to 999, except 101)"
         case .unknownScheme: ":scheme must be http or https"
         case .connectionSpecificHeader: "connection-specific header"

@@ -42,7 +42,7 @@ extension UnsafeRawBufferPointer {
         guard !self.isEmpty else { return nil }
         var length: UInt64 = 0
         for byte in self {
-            // The same limit as in the parser.
+            // Limit Content-Length to about 2^62, as the HTTP/1.1 parser does.
             guard UInt8(ascii: "0")...UInt8(ascii: "9") ~= byte, length <= (1 << 62) / 10 else { return nil }
             length = length * 10 + UInt64(byte - UInt8(ascii: "0"))
         }

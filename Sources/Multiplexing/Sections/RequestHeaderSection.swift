@@ -14,7 +14,7 @@ final class RequestHeaderSection: HeaderSection {
         var webSocketKey: WebSocketKey?
     }
 
-    /// The ranges of the pseudo-header values in ``pseudoText``.
+    /// The ranges of the pseudo-header values in ``pseudoHeaderValues``.
     private struct PseudoHeaders {
         var method: ByteRange?
         var scheme: ByteRange?
@@ -100,7 +100,7 @@ final class RequestHeaderSection: HeaderSection {
             self.cookies.append(value)
         default:
             if name.equals("content-type") { self.metadata.isGRPC = value.isGRPC }
-            // Drop a client-supplied key, which would conflict with the generated one.
+            // Drop the client's Sec-WebSocket-Key, which would conflict with the one that the proxy generates.
             if self.metadata.isExtendedConnect, name.equals("sec-websocket-key") { return }
             self.headBuffer.appendLine(name, value)
         }

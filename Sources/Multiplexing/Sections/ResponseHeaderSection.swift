@@ -36,7 +36,8 @@ final class ResponseHeaderSection: HeaderSection {
             self.contentLength = contentLength
         case _ where self.headBuffer.count >= self.sizeLimit: break
         default:
-            // Dropped, because the proxy computes the accept value for the client's key.
+            // Drop the backend's Sec-WebSocket-Accept, because the proxy computes it from the client's
+            // Sec-WebSocket-Key.
             if self.upgradeRequest != nil, name.equals("sec-websocket-accept") { return }
             if name.equals("content-type") { self.isGRPC = value.isGRPC }
             self.headBuffer.appendLine(name, value)
@@ -97,7 +98,7 @@ final class ResponseHeaderSection: HeaderSection {
             body = .chunked
             self.headBuffer.append("Transfer-Encoding: chunked\r\n")
         }
-        // A stream serves one exchange.
+        // An HTTP/2 stream carries one request and response, so mark it as not reusable.
         self.headBuffer.append("Connection: close\r\n\r\n")
         return body
     }

@@ -38,7 +38,7 @@ final class TrailerSection: HeaderSection {
 
     override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         guard endsStream else { throw .unfinishedTrailers }
-        // The empty line counts too.
+        // The final CRLF counts towards the trailer size limit.
         let isTooLong = self.count > self.maxCount || self.trailerBuffer.count + 2 > self.sizeLimit
         try stream.messageEnded(
             trailers: isTooLong && self.grpcStatusTrailers.count > 0

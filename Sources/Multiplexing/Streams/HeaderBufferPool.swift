@@ -2,7 +2,8 @@
 package final class HeaderBufferPool {
     let headerList = OutboundHeaderList()
     private let randomWord: () -> UInt64
-    // Each is nil while borrowed, which outlasts a call only if a section spans several reads.
+    // Each buffer is nil while a session has borrowed it. A session keeps one between calls only if a header section
+    // spans several reads.
     private var request: RequestHeaderSection?
     private var response: ResponseHeaderSection?
     private var trailers: TrailerSection?

@@ -8,9 +8,9 @@ extension MessageStream {
         case consumed(Int)
         /// This many bytes are body data, which the delegate buffers until the library asks for it.
         case payload(Int)
-        /// No bytes can be used, now or later.
+        /// None of the given bytes can be written to the stream, now or later.
         case nothing
-        /// The bytes are not in the proxy's output format.
+        /// The bytes are not HTTP/1.1 as the proxy serializes it.
         case malformed
     }
 
@@ -44,7 +44,7 @@ extension MessageStream {
         }
         let hasBody = isTunnel || !(self.isHeadRequest || head.status == 204 || head.status == 304)
         guard hasBody, isTunnel || head.framing != .none else {
-            // This would be a close-delimited body.
+            // A body with neither Content-Length nor chunked encoding would be close-delimited, which is invalid here.
             guard !hasBody else { return .malformed }
             self.finishResponse(headerList)
             return .consumed(head.length)
@@ -77,7 +77,7 @@ extension MessageStream {
     /// Marks the outbound message as complete.
     private func endMessage() {
         self.outboundState = .complete
-        // Record the status now, because it is read before the trailers are sent.
+        // Record `grpc-status` now, because `grpcStatus` is read before the trailers are sent.
         if self.isGRPC { self.trailers?.withUnsafeBytes { self.recordGRPCStatus(self.headerList(of: $0)) } }
         self.messageWasWritten()
     }

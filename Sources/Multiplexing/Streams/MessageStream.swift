@@ -6,9 +6,9 @@ import HTTPWire
 package class MessageStream {
     /// The progress of the inbound message.
     enum InboundState {
-        /// Waiting for headers, possibly after an interim response.
+        /// Waiting for headers, possibly after a 1xx response.
         ///
-        /// Can transition to all others.
+        /// Any other state can follow.
         case section
         /// Receiving the body.
         ///
@@ -21,7 +21,9 @@ package class MessageStream {
 
     /// The progress of the outbound message.
     enum OutboundState {
-        /// Nothing but interim responses. Can transition to all others.
+        /// Nothing has been written yet, except 1xx responses.
+        ///
+        /// Any other state can follow.
         case pending
         /// The head has been written.
         ///
@@ -32,6 +34,8 @@ package class MessageStream {
     }
 
     unowned(unsafe) let owner: MultiplexedSession
+    /// The receiver of the stream's data and events.
+    ///
     /// Set before the stream is used, and cleared when the `closed` event is delivered.
     package var delegate: (any MessageStreamDelegate)?
     /// The stream's index in the session's list.

@@ -20,7 +20,7 @@ struct RapidResetLimiter {
     private var remainingResets: Int
     private var currentSecond: UInt64 = 0
 
-    /// Allows a burst of twice the stream limit, so that closing a browser tab never costs the connection.
+    /// Allows a burst of resets of twice the stream limit, so that closing a browser tab never closes the connection.
     init(streams: Int) {
         self.burst = 2 * max(128, streams)
         self.remainingResets = self.burst

@@ -46,7 +46,7 @@ package final class CompiledResponseRules: Sendable {
                 case .text(let text): Array(text.utf8)
                 case .value(.group(let index), let fallback):
                     index < groups.count && !groups[index].isEmpty ? Array(value[groups[index]]) : Array(fallback.utf8)
-                // Validation rules out other variables.
+                // Configuration validation rejects these variables in a header replacement.
                 case .value(_, let fallback), .logged(_, let fallback): Array(fallback.utf8)
                 }
             }
@@ -123,7 +123,7 @@ package final class CompiledResponseRules: Sendable {
             if let expiry = rule.expiry, !rule.statuses.isEmpty || Self.expirableStatuses.contains(currentStatus) {
                 Self.applyExpiry(expiry, in: &headers, now: now)
             }
-            // 204 and 304 have no body, but a different status would imply one.
+            // Never change the status of a 204 or 304: it has no body, but the new status would imply one.
             if let new = rule.status, ![204, 304].contains(currentStatus) { currentStatus = new }
         }
         guard isChanged else { return nil }

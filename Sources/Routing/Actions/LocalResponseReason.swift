@@ -46,7 +46,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     case backendDown
     case tunnelIdle
     case backendWithdrawn
-    // Caused by the node.
+    // Caused by this Apus node itself.
     case requestLimit
     case overloaded
     case resourcesExhausted

@@ -73,7 +73,7 @@ extension ResponseURLRewrite {
         let changesHost = route?.rewrite.host != nil && scope != .nothing
         let changesPath = route?.rewrite.path != nil && scope == .all
         let hasReplacements = !back.locations.isEmpty || !back.cookiePaths.isEmpty || !back.cookieDomains.isEmpty
-        // Nil selects the default URL corrections.
+        // Return nil if the route rewrites nothing, so that the default rewriting of response URLs applies.
         guard changesHost || changesPath || hasReplacements || scope == .nothing else { return nil }
         let prefix: String? = if case .prefix(let prefix)? = route?.match.path { prefix } else { nil }
         self.init(

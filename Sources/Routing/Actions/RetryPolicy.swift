@@ -10,7 +10,7 @@ package final class RetryPolicy: Sendable {
     package let isHedgingEnabled: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
     package let backendWait: UInt64
-    /// The default for `backendWait`.
+    /// The default time that a request waits for a reachable backend, in nanoseconds.
     package static let defaultWait = RetrySettings.defaults.wait.nanoseconds
     private let statuses: [Int]
 

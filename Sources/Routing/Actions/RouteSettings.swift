@@ -85,7 +85,7 @@ extension PathRewrite {
         switch (change, match.path) {
         case (.whole(let path), _): self.init(whole: path)
         case (.prefix(let prefix), .prefix(let matched)): self.init(prefix: prefix, replacing: matched)
-        // Validation rules out this case.
+        // Unreachable: configuration validation allows a prefix rewrite only on a route that matches a path prefix.
         case (.prefix(let prefix), _): self.init(prefix: prefix, replacing: "/")
         }
     }

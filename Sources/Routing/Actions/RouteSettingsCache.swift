@@ -6,7 +6,7 @@ package import ApusConfiguration
 package struct RouteSettingsCache {
     typealias Prepared = (templates: RouteTemplates?, settings: RouteSettings)
 
-    /// The properties in which routes most often differ.
+    /// The cache key: the route properties that differ most often.
     private struct Key: Hashable {
         var path: Route.Path?
         /// The identity of the options object, which similar routes share.
@@ -16,7 +16,7 @@ package struct RouteSettingsCache {
     /// The listener's response settings.
     private let responses: ResponseSettings
     private let pageCache: ErrorPageCache
-    /// The last route with each key.
+    /// The most recently compiled route for each cache key, with its compiled settings.
     private var cached: [Key: (route: Route, prepared: Prepared)] = [:]
 
     package init(responses: ResponseSettings, pageCache: ErrorPageCache) {

@@ -3,15 +3,17 @@ package import HTTPWire
 package import SharedTables
 package import Statistics
 
-/// The target of a ban: a network or a hashed key.
+/// The target of a ban: an IP network, or a client identified by a hashed request attribute such as a header.
 package enum BanSubject: Sendable, Hashable {
     case network(IPNetwork)
-    /// The hash of a rule's `key` and of its value, which may be a secret.
+    /// A client identified by a ban rule's `key` setting.
+    ///
+    /// The setting and its value are hashed, since the value may be secret.
     case key(UInt64)
 
-    /// Table key kinds for a single client and a hashed key.
+    /// The ``SharedTableKey`` kinds for bans of one client address and of a hashed request attribute.
     ///
-    /// Other networks use their prefix length as the kind.
+    /// Bans of other networks use the prefix length as their kind.
     static let (clientKind, keyKind): (UInt8, UInt8) = (254, 255)
     private static let keyPrefix = "key-"
 
@@ -59,7 +61,7 @@ package enum BanSubject: Sendable, Hashable {
     }
 }
 
-/// The details of a ban shown to operators, stored as its entry's content.
+/// The details of a ban that operators see, stored in the ban's shared table entry.
 package struct BanInfo: Packable, Sendable, Equatable {
     /// The escalation level, counting consecutive rule bans from 1; 0 for a manual ban.
     package var level = 0

@@ -7,12 +7,12 @@ import Synchronization
 
 /// A node's bans and offense counts, shared by all event loops and kept across reloads.
 ///
-/// Times are Unix milliseconds. An entry's number is a rate limit in requests per minute, or 0 for a full ban.
+/// Times are Unix milliseconds. An entry's `inlineValue` is a rate limit in requests per minute, or 0 for a full ban.
 package final class BanTable: Sendable {
-    /// How long an expired ban still lengthens the next one.
+    /// How long after a ban expires a repeat offender still gets a longer ban, in milliseconds.
     private static let escalationPeriod: UInt64 = 86_400_000
 
-    /// The bans of single clients and of keys.
+    /// The bans of individual clients, identified by IP address or by a hashed request attribute.
     package let clientBans = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
     /// Manual bans of whole networks, looked up once per prefix length in use.
     package let networkBans = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
@@ -31,7 +31,7 @@ package final class BanTable: Sendable {
         subject.key.kind >= BanSubject.clientKind ? self.clientBans : self.networkBans
     }
 
-    /// The subject's active entry, if any.
+    /// The active ban or rate limit for a client or network, if any.
     package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedTableEntry? {
         self.table(of: subject)[subject.key].flatMap { $0.end > now() ? $0 : nil }
     }
@@ -82,7 +82,8 @@ package final class BanTable: Sendable {
         -> SharedTableRecord?
     {
         let entry = self.table(of: subject).update(subject.key) { existing in
-            // Outlive the old entry, so that a returning member cannot resurrect it.
+            // Keep the new entry at least as long as the old one, so that a rejoining cluster member cannot restore the
+            // old ban.
             var entry = SharedTableEntry(time: now, end: end, expiry: max(end, existing?.expiry ?? 0))
             (entry.inlineValue, entry.isEvictedLast) = (UInt32(clamping: limit), true)
             entry.content = Packer.bytes(BanInfo(level: 0, reason: reason, origin: self.node))

@@ -10,7 +10,7 @@ package final class CompiledBanRule: Sendable {
     let threshold: Int
     /// The counting window in milliseconds.
     let window: UInt64
-    /// The reason recorded in this rule's bans.
+    /// The reason shown to operators for bans that this rule creates.
     let reason: String
     let key: LimitKey
     private let rule: BanRule
@@ -57,7 +57,9 @@ package final class CompiledBanRule: Sendable {
         return min(first << min(level - 1, 26), longest)
     }
 
-    /// The subject that a request would count against; nil if no outcome can count and no key ban can apply.
+    /// Identifies the client to charge if this request turns out to be an offense.
+    ///
+    /// Returns nil if the request can neither be an offense nor be blocked by a ban on the rule's `key`.
     package func candidate(in request: RequestView) -> BanCandidate? {
         guard !self.exemptAddresses.contains(request.client.address) else { return nil }
         let hitTrapPath = self.isTrapPath(request)
@@ -74,7 +76,7 @@ package final class CompiledBanRule: Sendable {
         }
     }
 
-    /// The candidate for a request of which only the client address is known.
+    /// Identifies the client to charge with an offense when only its IP address is known.
     package func candidate(at address: IPAddress?) -> BanCandidate? {
         guard let address, !self.exemptAddresses.contains(address) else { return nil }
         return BanCandidate(rule: self, subject: BanSubject(client: address), hitTrapPath: false)
@@ -123,9 +125,9 @@ package struct BanCandidate: Sendable {
     let subject: BanSubject
     let hitTrapPath: Bool
 
-    /// Whether the candidate's key is banned.
+    /// Whether the client is banned by the request attribute that the rule's `key` selects.
     ///
-    /// Addresses are checked earlier, before any rule.
+    /// Bans of IP addresses are checked earlier, before any rule.
     package var isBanned: Bool {
         guard case .key = self.subject else { return false }
         return self.rule.banTable.entry(of: self.subject, now: WallClock.milliseconds) != nil

@@ -102,14 +102,14 @@ package final class IPBlocklist: Sendable {
                 invalidLines.append(index + 1)
             }
         }
-        // Do not mistake an error page for an empty list.
+        // Fail if most lines are invalid, so that a downloaded error page is not taken for an empty blocklist.
         if let line = invalidLines.first, invalidLines.count > networks.count {
             throw LoadError(message: "line \(line) has no address; use one IP address or network per line")
         }
         return networks
     }
 
-    /// Reads `Ip:192.0.2.1` and `Range:192.0.2.0/24`.
+    /// Parses a CrowdSec address such as `Ip:192.0.2.1` or `Range:192.0.2.0/24`.
     private static func parseCrowdSecNetwork(_ word: Substring) -> IPNetwork? {
         ["Ip:", "Range:"].first { word.hasPrefix($0) }.flatMap { IPNetwork(word.dropFirst($0.count)) }
     }

@@ -7,7 +7,8 @@ import SharedTables
 package final class ListenerBans: Sendable {
     private let banTable: BanTable
     private let buckets: TokenBucketTable
-    /// Trusted proxies, PROXY protocol senders, and addresses that any rule excepts.
+    /// The addresses that are never banned: trusted proxies, PROXY protocol senders, and the exceptions of all ban
+    /// rules.
     private let exemptAddresses: AddressSet
     private let blocklists: [IPBlocklist]
 
@@ -51,7 +52,7 @@ package final class ListenerBans: Sendable {
         return wait.map { (.rateLimited, Int(clamping: $0 / 1_000_000_000 + 1)) }
     }
 
-    /// The entry that applies to an address.
+    /// The ban or rate limit that applies to an address.
     ///
     /// A blocklist match is returned as a full ban.
     private func record(for address: IPAddress) -> SharedTableRecord? {

@@ -6,7 +6,7 @@ package struct OffenseReport: Packable, Sendable, Equatable {
     var ruleID: UInt64 = 0
     var subject = SharedTableKey(high: 0, low: 0, kind: 0)
     var count = 0
-    /// How long the offenses count, in milliseconds.
+    /// The ban rule's counting window in milliseconds, after which these offenses expire.
     var window: UInt64 = 0
 
     package init() {}
@@ -40,7 +40,7 @@ struct OffenseCounts {
         var sum: Int { self.buckets.reduce(0) { $0 + $1.count } }
     }
 
-    /// The maximum number of clients tracked, and reported in one message.
+    /// The maximum number of clients to track, and the maximum number to report in one cluster message.
     static let limits = (clients: 65_536, untold: 4_096)
     /// The time resolution: offenses within this fraction of a window share a timestamp.
     private static let bucketsPerWindow: UInt64 = 32
@@ -87,7 +87,7 @@ struct OffenseCounts {
         self.records = self.records.filter { ($0.value.buckets.last?.time ?? 0) &+ $0.value.window > now }
     }
 
-    /// Keeps the half of the clients with the most offenses.
+    /// Frees space by evicting the half of the clients with the fewest offenses.
     private mutating func evict(now: UInt64) {
         self.sweep(now: now)
         let sums = self.records.map { (key: $0.key, sum: $0.value.sum) }.sorted { $0.sum > $1.sum }

@@ -9,7 +9,7 @@ enum FormScanner {
         case ambiguous
     }
 
-    /// Bytes between two checks of the budget.
+    /// The number of body bytes scanned between checks of the CPU time budget.
     private static let bytesPerBudgetCheck = 4_096
 
     /// Looks up the fields in `names`, in index order.

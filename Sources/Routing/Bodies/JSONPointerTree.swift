@@ -4,7 +4,7 @@ struct JSONPointerTree: Sendable {
     struct PointerNode: Sendable {
         /// The index of the parent node; the root's own index for the root.
         let parent: Int
-        /// The pointer that ends here; -1 for none.
+        /// The index of the JSON pointer that ends at this node, or -1 if none does.
         fileprivate(set) var pointerIndex = -1
         /// Child node indices, by object key.
         fileprivate(set) var childrenByKey = ByteStringTable([:])

@@ -21,18 +21,20 @@ struct JSONScanner {
     /// The maximum nesting depth, which keeps recursion well within a thread's stack.
     static let maxDepth = 128
 
-    /// Bytes between two checks of the budget; a single string may go beyond it.
+    /// The number of bytes scanned between checks of the CPU time budget.
+    ///
+    /// A single long string may exceed it.
     private static let bytesPerBudgetCheck = 4_096
 
     private let bytes: UnsafeRawBufferPointer
     private let tree: JSONPointerTree
     private let budget: MatchBudget
     private var position = 0
-    /// How many bytes were charged to the budget.
+    /// The number of input bytes already counted against the CPU time budget.
     private var chargedBytes = 0
     /// The results, by pointer index.
     private var results: [LookupResult]
-    /// How often each node of the tree was reached.
+    /// How often each node of the JSON pointer tree was visited, to detect duplicate object keys.
     private var visitCounts: [UInt8]
 
     private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: MatchBudget) {

@@ -6,7 +6,7 @@ final class BodyCondition: Sendable {
     enum MatchResult {
         case matches
         case fails
-        /// The body has to be read first.
+        /// The condition cannot be evaluated until the request body has been read.
         case needsBody
     }
 

@@ -50,7 +50,7 @@ struct ByteStringTable: Sendable {
     var isEmpty: Bool { self.entries.isEmpty }
     var count: Int { self.entries.count }
 
-    /// A key that is hashed once for several tables.
+    /// A lookup key with a precomputed hash, for reuse across several tables.
     struct Key {
         fileprivate let bytes: UnsafeRawBufferPointer
         fileprivate let hash: UInt64

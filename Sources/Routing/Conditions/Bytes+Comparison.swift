@@ -1,6 +1,6 @@
 import Glibc
 
-// The standard library compares bytes one by one.
+// Fast byte comparisons. The standard library's versions compare one byte at a time.
 extension [UInt8] {
     package func isEqual(to other: UnsafeRawBufferPointer) -> Bool {
         self.count == other.count && self.isPrefix(of: other)

@@ -9,13 +9,14 @@ package final class MatchBudget {
     ///
     /// A step in progress may overrun it by a few milliseconds.
     static let maxTime: Int64 = 20_000_000
-    /// The steps between clock checks (tens of microseconds), since each check is a system call.
+    /// The number of work steps (tens of microseconds in total) between reads of the CPU clock, which cost a system
+    /// call each.
     private static let stepsPerClockCheck = 16_384
     /// The steps charged for one regex match, which in rare cases takes half a millisecond.
     private static let stepsPerMatch = 2_048
-    /// The steps charged per starting offset of a short search.
+    /// The work steps charged for each starting offset of a ``ShortRegexSearch``.
     ///
-    /// The short searches between two clock checks then take no longer than the widest window of a long search.
+    /// This keeps the searches between two clock checks no slower than the widest window of a ``WindowedRegexSearch``.
     private static let stepsPerStartOffset = stepsPerClockCheck / WindowedRegexSearch.maxWindow
 
     private var steps = 0
@@ -25,7 +26,7 @@ package final class MatchBudget {
     private(set) var clockCheckCount = 0
     /// Whether the budget is used up, so that no further matching is attempted.
     private(set) var isExhausted = false
-    /// Whether matching the head was too expensive, leaving the route undetermined.
+    /// Whether matching the request head against the routes was aborted as too expensive, so no route was chosen.
     var isHeadMatchAborted = false
 
     /// Reusable state for searching short values.
@@ -63,15 +64,15 @@ package final class MatchBudget {
         self.steps += steps
         if self.steps >= Self.stepsPerClockCheck {
             self.checkClock()
-            // These steps have not run yet, so they count towards the next check.
+            // The work just charged has not run yet, so it counts towards the next clock check.
             self.steps = steps
         }
         return !self.isExhausted
     }
 
-    /// Checks the clock immediately.
+    /// Checks now whether the CPU time budget is exhausted.
     ///
-    /// Used around expensive operations.
+    /// Called around expensive operations.
     func checkClock() {
         self.steps = 0
         self.clockCheckCount += 1

@@ -12,7 +12,7 @@ struct QueryCondition: Sendable {
         case present(Bool)
     }
 
-    /// The indices in ``RequestAttributeIndex`` of the parameter name's spellings.
+    /// The indices in ``RequestAttributeIndex`` of the parameter name, as configured and percent-decoded.
     private let attributeIndices: [Int]
     private let matcher: ValueMatcher
 

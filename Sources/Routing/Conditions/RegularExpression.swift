@@ -15,9 +15,9 @@ package final class RegularExpression: @unchecked Sendable {
     package static var abortedMatchCount: Int { abortedMatches.load(ordering: .relaxed) }
 
     private let isUnanchored: Bool
-    /// See ``RegexLiteralPrefix``.
+    /// The literal bytes that every match starts with, compared before running the regex (see ``RegexLiteralPrefix``).
     private let literalPrefix: [UInt8]
-    // Both are only read after `init`, which PCRE2 allows from any thread.
+    // The compiled pattern and match context are read-only after `init`, so PCRE2 allows their use from any thread.
     private let code: OpaquePointer
     private let context: OpaquePointer
 
@@ -47,7 +47,7 @@ package final class RegularExpression: @unchecked Sendable {
         guard let compiled, let context = pcre2_match_context_create_8(nil) else {
             throw Failure(description: "\(Self.message(errorCode)) at offset \(errorOffset)")
         }
-        // This fails where executable memory is forbidden; PCRE2 then uses its interpreter.
+        // JIT compilation fails where executable memory is forbidden; PCRE2 then uses its interpreter.
         _ = pcre2_jit_compile_8(compiled, UInt32(PCRE2_JIT_COMPLETE))
         pcre2_set_match_limit_8(context, Self.matchLimit)
         pcre2_set_depth_limit_8(context, Self.matchLimit)

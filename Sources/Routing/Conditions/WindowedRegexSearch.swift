@@ -6,9 +6,11 @@ import CPCRE2
 /// reject regexes that need many steps at a single offset. So the search tries windows of offsets: wide windows with
 /// few steps per offset, narrow ones with many. The request's budget bounds the total CPU time.
 struct WindowedRegexSearch {
-    /// The step limit for a whole window, which takes a few milliseconds.
+    /// The PCRE2 step limit for one window of starting offsets, equal to a few milliseconds of CPU time.
     private static let windowSteps = 1 << 20
-    /// The widest window, with which the search begins.
+    /// The maximum number of starting offsets tried in one PCRE2 call.
+    ///
+    /// The search begins with this window size.
     static let maxWindow = 4096
     /// The step limit per offset in the widest window.
     static let minStepsPerOffset = UInt32(windowSteps / maxWindow)
@@ -41,7 +43,7 @@ struct WindowedRegexSearch {
         self.budget.checkClock()
         var (start, width) = (0, Self.maxWindow)
         while start <= self.subject.count {
-            // The last window ends where the value does.
+            // Clamp the window of starting offsets to the end of the searched value.
             let last = min(start + width - 1, self.subject.count)
             let limit = UInt32(Self.windowSteps / width)
             pcre2_set_offset_limit_8(self.context, last)

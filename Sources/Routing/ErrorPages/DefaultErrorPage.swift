@@ -2,7 +2,7 @@ package import HTTPWire
 
 /// The built-in error pages, used when no custom page is configured.
 package enum DefaultErrorPage {
-    /// The body in a format; nil for plain text, which is the status alone.
+    /// Renders the default error body in `format`; nil for plain text, where the body is just the status.
     package static func body(_ info: ErrorResponseInfo, as format: ResponseFormat) -> String? {
         switch format {
         case .text: nil

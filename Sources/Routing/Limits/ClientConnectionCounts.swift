@@ -10,7 +10,7 @@ import Synchronization
 package final class ClientConnectionCounts: Sendable {
     /// One node's connection count for a client.
     package struct Report: Sendable, Equatable {
-        /// The client's key, the same on all nodes.
+        /// The hash that identifies the client, equal on all nodes.
         package var key: UInt64
         /// The client's connections on the reporting node.
         package var count: UInt32
@@ -66,9 +66,7 @@ package final class ClientConnectionCounts: Sendable {
         for shard in self.shards { shard.clients.withLock { $0.reevaluate(nodeCount: nodeCount) } }
     }
 
-    /// The counts to send to other nodes.
-    ///
-    /// Omitted clients are irrelevant to them.
+    /// Returns the per-client connection counts that other nodes need to enforce the limits.
     ///
     /// Returns up to `most` clients, preferring those with the most connections.
     package func reports(atMost most: Int) -> [Report] {
@@ -88,7 +86,7 @@ package final class ClientConnectionCounts: Sendable {
     package func receive(_ reports: [Report], from node: String) {
         guard !reports.isEmpty else { return }
         self.remoteReports.withLock { remoteReports in
-            // Remove the value first to avoid copy-on-write.
+            // Take the node's reports out of the dictionary before mutating them, to avoid copy-on-write.
             var known = remoteReports.removeValue(forKey: node) ?? [:]
             for report in reports {
                 let (before, after) = (known[report.key], report.count > 0 ? report : nil)

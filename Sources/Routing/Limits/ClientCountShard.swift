@@ -3,13 +3,13 @@ struct ClientCountShard: Sendable {
     private struct Client {
         /// The client's connections on this node.
         var localCount: UInt32 = 0
-        /// The number of nodes that have requested `localCount`.
+        /// The number of other nodes that have asked for this client's local connection count.
         var requesterCount: UInt32 = 0
         /// The client's connections on other nodes, as last reported.
         var remoteCount = 0
         /// The limit applied to the client's latest connection.
         var limit: UInt32 = 0
-        /// Whether the client's key is in `reportedKeys`.
+        /// Whether the client is listed in `reportedClientKeys`, for reporting to other nodes.
         var isReported = false
 
         /// Whether the entry holds no state and can be removed.
@@ -41,16 +41,18 @@ struct ClientCountShard: Sendable {
         }
     }
 
-    /// An empty table with a larger capacity than this frees its memory.
+    /// The largest capacity that the client table keeps allocated once it is empty.
     private static let maxRetainedCapacity = 1_024
 
     private var clients: [UInt64: Client] = [:]
-    /// The keys of clients being reported, possibly including stale ones.
+    /// The hashes of the clients whose connection counts are sent to other nodes.
+    ///
+    /// Some may be stale.
     private var reportedKeys: [UInt64] = []
 
     var count: Int { self.clients.count }
 
-    /// Counts a connection unless the client has reached the limit, which `nodes` nodes share.
+    /// Counts a connection unless the client has reached the limit, which `nodeCount` nodes share.
     mutating func acquire(_ key: UInt64, limit: Int, nodeCount: Int) -> Bool {
         guard self.clients[key, default: Client()].acquire(limit: limit) else { return false }
         if nodeCount > 1 { self.scheduleReport(key, nodeCount) }

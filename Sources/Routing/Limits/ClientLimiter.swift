@@ -6,7 +6,7 @@ import HTTPWire
 /// The result of checking a client against a limit.
 package enum LimitOutcome: Sendable {
     case unlimited
-    /// The client is admitted, and counts until the slot is released.
+    /// The client is admitted and counts against its concurrency limit until the slot is released.
     case counted(ClientConnectionSlot)
     /// The client is rejected.
     case rejected(LocalResponseReason)
@@ -17,7 +17,7 @@ package final class ClientLimiter: Sendable {
     private let limit: Int
     let key: LimitKey
     private let exemptAddresses: AddressSet
-    /// Separates this limit's keys from others.
+    /// The hash seed that keeps this limit's counters apart from those of other limits.
     ///
     /// It is equal on all nodes and independent of the limit's value, so counts survive a reload.
     private let seed: UInt64

@@ -7,14 +7,15 @@ import HTTPWire
 package struct LimitKey: Sendable {
     private let source: HashKeySource
 
-    /// Compiles a configured key.
+    /// Compiles the `key` setting of a limit.
     ///
-    /// With nil, all requests count together.
+    /// With nil, all requests share one counter.
     package init(_ key: Pool.HashKey?) {
         self.source = key.map { HashKeySource($0) } ?? .none
     }
 
-    /// The request's key; nil if its template expands to an empty string, which exempts the request.
+    /// The hash under which the limit counts a request; nil if the key template expands to an empty string, which
+    /// exempts the request.
     package func value(of request: RequestView) -> UInt64? {
         if case .path = self.source { return RequestPath.withNormalized(request.path) { XXH64.hash($0) } }
         var request = request
@@ -28,7 +29,7 @@ package struct LimitKey: Sendable {
         return self.source.key(request)
     }
 
-    /// The key of a TCP connection or UDP session, from its client address.
+    /// The hash under which the limit counts a TCP connection or UDP session, derived from its client address.
     func value(of address: IPAddress?) -> UInt64 {
         if case .none = self.source { return 0 }
         return HashKeySource.clientKey(address?.clientNetwork)

@@ -10,9 +10,9 @@ package final class RateLimiter: Sendable {
     let key: LimitKey
     /// The clients exempt from this limit.
     private let exemptAddresses: AddressSet
-    /// Separates this limit's keys from others.
+    /// The hash seed that keeps this limit's buckets apart from those of other limits.
     ///
-    /// It is equal on all nodes with the same limit, since tokens of a different limit are not comparable.
+    /// It is equal only on nodes with the same limit, since tokens of different limits are not comparable.
     private let seed: UInt64
     /// The seed for OPTIONS requests.
     ///
@@ -94,8 +94,8 @@ package struct LimiterFactory: Sendable {
         limit.map { ClientLimiter($0, owner: self.ownerName(route), counts: self.clients) }
     }
 
-    /// A unique owner name.
+    /// A unique name for the listener or route that a limit belongs to.
     ///
-    /// Listener names cannot contain the space separator.
+    /// The separator is a space, which listener names cannot contain.
     private func ownerName(_ route: String?) -> String { route.map { "\(self.listener) \($0)" } ?? self.listener }
 }

@@ -2,11 +2,11 @@ package import HTTPWire
 
 /// A limit that the requests of a listener or a route have to pass.
 package enum RequestLimit: Sendable {
-    /// A `rate_limit`.
+    /// A request rate limit (`rate_limit`).
     case rate(RateLimiter)
-    /// A `client_limit`.
+    /// A per-client concurrency limit (`client_limit`).
     case clients(ClientLimiter)
-    /// A `ban` rule.
+    /// A rule that bans clients for offenses (`ban`).
     case ban(CompiledBanRule)
 
     /// Whether the limit's key depends on these identity headers, which authentication has yet to set.

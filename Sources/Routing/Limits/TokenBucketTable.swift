@@ -147,7 +147,8 @@ package final class TokenBucketTable: Sendable {
                 ordering: .relaxed
             )
             guard isMine else { continue }
-            // These are usually zero already, and concurrent requests with the same key may have written them.
+            // The evicted entry's counters are usually zero already, and concurrent requests for this bucket may have
+            // set them.
             let (fullAt, unreportedUsage) = (self.fullAt + taken, self.unreportedUsage + taken)
             if fullAt.pointee.load(ordering: .relaxed) > now { fullAt.pointee.store(0, ordering: .relaxed) }
             if unreportedUsage.pointee.load(ordering: .relaxed) > 0 {

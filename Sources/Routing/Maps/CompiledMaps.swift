@@ -34,7 +34,7 @@ package struct CompiledMap: Sendable {
         return key
     }
 
-    /// The regex captures in the request's key, if any.
+    /// The groups that a regex map entry captured from the lookup key, if any.
     fileprivate func captures(of found: LookupResult, in key: [UInt8], _ values: TemplateValues) -> RegexCaptures? {
         guard !found.groups.isEmpty else { return nil }
         var text = self.key.normalized(values.forMapKey)

@@ -137,7 +137,7 @@ struct MapIndex: Sendable {
         let name = name.last == dot ? UnsafeRawBufferPointer(rebasing: name.dropLast()) : name
         if let value = exact.value(of: name) { return value }
         guard !wildcards.isEmpty else { return nil }
-        // No name in a table is longer (RFC 1035 section 2.3.4).
+        // Check only the last 254 bytes, since no host name in the map is longer (RFC 1035 section 2.3.4).
         for index in name.indices.suffix(254) where name[index] == dot && index > 0 {
             if let value = wildcards.value(of: UnsafeRawBufferPointer(rebasing: name[(index + 1)...])) { return value }
         }

@@ -10,7 +10,7 @@ package final class MapTable: Sendable {
     private let kind: ValueMap.Kind
     private let ignoresCase: Bool
     private let index: Mutex<MapIndex>
-    /// How often the entries were replaced.
+    /// The number of times the map's entries have been reloaded.
     private let reloadCount = Atomic<Int>(0)
     /// The file path; nil for inline entries.
     package let path: String?

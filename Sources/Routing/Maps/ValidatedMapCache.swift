@@ -23,7 +23,8 @@ package final class ValidatedMapCache: Sendable {
     private let entries = Mutex<[Entry]>([])
 
     func store(_ index: MapIndex, of file: MapFile, _ stamp: FileStamp) {
-        // A file that is still being written may change without its stamp changing.
+        // Do not cache a file that may still be being written: its contents can change without its ``FileStamp``
+        // changing.
         guard !stamp.isRecentlyModified else { return }
         self.entries.withLock { entries in
             entries.removeAll { $0.file == file }

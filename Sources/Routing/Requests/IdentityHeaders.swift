@@ -11,7 +11,7 @@ package final class IdentityHeaderLines: Sendable {
     fileprivate let values: [(name: HeaderNameSet, value: [UInt8])]
     /// The edits that add the headers to a request.
     package let changes: HeaderEdits
-    /// The same edits, for a request with no other changes.
+    /// The identity header edits as ``RequestChanges``, for requests that their route does not otherwise change.
     package let requestChanges: RequestChanges
 
     package init(_ all: [Line]) {
@@ -31,7 +31,7 @@ package final class IdentityHeaders {
     package let names: HeaderNameSet
     /// The headers set by authentication.
     package let lines: IdentityHeaderLines
-    /// The names being watched by ``isRead(for:by:)``.
+    /// The header names whose reads ``isRead(for:by:)`` is currently detecting.
     private var watchedNames: HeaderNameSet?
     private var wasRead = false
 

@@ -2,7 +2,7 @@
 package struct QueryPairs {
     struct Pair {
         let name: UnsafeRawBufferPointer
-        /// Empty for a name without `=`.
+        /// The raw parameter value; empty if the parameter has no `=`.
         let value: UnsafeRawBufferPointer
         /// The whole `name=value` pair.
         let whole: UnsafeRawBufferPointer

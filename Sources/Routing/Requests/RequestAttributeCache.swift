@@ -5,7 +5,7 @@ import HTTPWire
 /// The cookies, query, form and JSON body are each parsed once, on first use. Must not outlive the routing call.
 final class RequestAttributeCache {
     struct Parameter {
-        /// The value as it was sent.
+        /// The query parameter's value before percent-decoding.
         let raw: UnsafeRawBufferPointer
         /// The decoded value; nil if it has no escapes.
         private let decoded: [UInt8]?

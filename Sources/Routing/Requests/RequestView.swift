@@ -8,21 +8,21 @@ package protocol ClientIdentity: AnyObject {
     var subject: String { get }
 }
 
-/// A borrowed view of a parsed request and its client, for conditions, keys and limits.
+/// A borrowed view of a parsed request and its client, for route conditions, hash keys and limits.
 ///
 /// Must not outlive the call it is passed to.
 package struct RequestView {
     package unowned(unsafe) let parser: HeadParser
-    /// The bytes of the head.
+    /// The raw bytes of the request line and headers.
     package let bytes: UnsafeRawBufferPointer
     package var client: RequestClient
     /// The client's certificate identity; nil without TLS.
     package unowned(unsafe) let identity: (any ClientIdentity)?
     /// The trusted proxies, if one of them sent the request.
     package let trustedProxies: AddressSet?
-    /// The configured maps, if any.
+    /// Evaluates the configuration's `maps` (lookup tables) for this request; nil if there are none.
     package unowned(unsafe) let maps: MapEvaluator?
-    /// The identity headers; nil if the listener has none.
+    /// The headers that authentication sets to identify the client; nil if the listener has none.
     package unowned(unsafe) let identityHeaders: IdentityHeaders?
 
     /// Creates a view of the last request that `parser` parsed.

@@ -13,7 +13,7 @@ package final class CompiledRouteGroup: Sendable {
     let attributes: RequestAttributeIndex
     /// The first route's target, if that route is unconditional.
     let catchAllTarget: RouteTarget?
-    // `Router` combines these values over all groups and documents them.
+    // `Router` combines the following values over all route groups; see its properties of the same names.
     let modifiesResponses: Bool
     let dependsOnPath: Bool
     /// The hosts of the routes that depend on the path; nil if such a route matches every host.

@@ -5,12 +5,12 @@ import ApusConfiguration
 /// A host is served by its exact routes, those of matching wildcards, and those without a host. To avoid copying
 /// routes, each pattern holds only its own and links to the next wider pattern.
 struct HostPatterns: Sendable {
-    /// The pattern of routes without a host condition.
+    /// The pattern index of routes that have no host condition.
     static let anyHost = 0
     /// The maximum length of a pattern's name, in bytes.
     private static let maxName = 253
 
-    /// For each pattern, the next wider one that has routes, if any.
+    /// For each host pattern, the index of the next less specific pattern that has routes, if any.
     private let widerPatterns: [Int?]
     /// Pattern indices by exact host name.
     private let exact: ByteStringTable
@@ -66,7 +66,7 @@ struct HostPatterns: Sendable {
         return nil
     }
 
-    /// Calls a closure with a pattern and then with all wider ones.
+    /// Calls `body` with a host pattern's index, then with each less specific pattern that covers it.
     func forEach(from pattern: Int, _ body: (Int) -> Void) {
         var next: Int? = pattern
         while let pattern = next {
@@ -85,8 +85,8 @@ struct HostPatterns: Sendable {
             let lower = UnsafeRawBufferPointer(rebasing: name[..<end])
             if let pattern = self.exact.value(of: lower) { return pattern }
             guard !self.wildcards.isEmpty else { return Self.anyHost }
-            // Patterns are never longer (RFC 1035 section 2.3.4), but backends may match the suffix of an overlong
-            // host.
+            // Check only the end of an overlong host: no pattern is longer than a DNS name (RFC 1035 section 2.3.4),
+            // but backends may still match its suffix.
             for index in max(1, end - Self.maxName - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".") {
                 let suffix = UnsafeRawBufferPointer(rebasing: lower[(index + 1)...])
                 if let pattern = self.wildcards.value(of: suffix) { return pattern }

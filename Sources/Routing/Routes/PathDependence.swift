@@ -14,7 +14,7 @@ extension Route {
     /// Whether the route reads or rewrites the path.
     var dependsOnPath: Bool {
         if case .redirect(let redirect) = self.target, redirect.path != nil { return true }
-        // A map may have looked up the path.
+        // A templated pool name may come from a map that is keyed by the path.
         if case .named = self.target { return true }
         return self.match.path != nil || self.files != nil || self.rewrite.path != nil || !self.match.maps.isEmpty
             || self.requiresAuth || self.hasPathKeyedLimit || self.forwardsMapValues
@@ -60,7 +60,7 @@ extension Route {
 }
 
 extension Pool.HashKey {
-    /// Whether the key contains the path, or a map that may depend on it.
+    /// Whether the hash key includes the request path, or a map that may depend on the path.
     fileprivate var dependsOnPath: Bool {
         switch self {
         case .path: return true

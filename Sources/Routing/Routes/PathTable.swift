@@ -6,7 +6,7 @@ struct PathTable: Sendable {
     /// Maps paths to their candidate route lists in ``RouteIndexLists``.
     final class Paths: Sendable {
         let exact: ByteStringTable
-        /// The lists by prefix, without the trailing slash.
+        /// Maps each path prefix, without its trailing slash, to its list of candidate routes.
         let prefixes: ByteStringTable
         /// The highest number of slashes in a prefix; -1 if there are no prefixes.
         let maxDepth: Int
@@ -25,11 +25,11 @@ struct PathTable: Sendable {
     /// Routes with deeper prefixes are tried sequentially.
     private static let depthLimit = 64
 
-    /// The list of routes that are tried for every path.
+    /// The index in ``RouteIndexLists`` of the routes that must be tried for every path.
     let unindexedList: Int
     /// The path index; nil if all routes are in `unindexedList`.
     let paths: Paths?
-    /// The maximum number of lists that one path can select.
+    /// The maximum number of candidate route lists that one request path can select.
     var maxList: Int { 1 + (self.paths.map { $0.maxDepth + 2 } ?? 0) }
 
     /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.

@@ -7,7 +7,8 @@ struct RouteIndex: Sendable {
     private let hosts: HostPatterns
     /// The path table of each host pattern.
     private let pathTables: [PathTable]
-    /// For each host pattern, the maximum number of lists that a path can select, including wider patterns.
+    /// For each host pattern, the maximum number of candidate route lists per path, including those of less specific
+    /// patterns.
     private let maxList: [Int]
     private let routeLists: RouteIndexLists
 
@@ -36,7 +37,7 @@ struct RouteIndex: Sendable {
     /// The most specific pattern for a host, to pass to ``find(_:under:)``.
     func pattern(for host: UnsafeRawBufferPointer) -> Int { self.hosts.mostSpecificPattern(for: host) }
 
-    /// The first matching route of a host pattern or any wider one.
+    /// The first matching route among those of a host pattern and of all less specific patterns.
     func find(_ request: RouteMatchContext, under pattern: Int) -> RouteMatchResult {
         withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.maxList[pattern]) {
             memory in

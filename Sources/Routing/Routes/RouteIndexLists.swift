@@ -1,13 +1,13 @@
 /// Sorted lists of route indices.
 struct RouteIndexLists: Sendable {
-    /// All lists, concatenated.
+    /// The route indices of all lists, stored back to back.
     private var indices: [Int] = []
     private var ranges: [Range<Int>] = []
 
     /// The total length of all lists.
     var count: Int { self.indices.count }
 
-    /// Adds a list, and returns its number.
+    /// Stores a list of route indices and returns the index of the new list.
     mutating func add(_ list: [Int]) -> Int {
         let start = self.indices.count
         self.indices += list
@@ -15,7 +15,7 @@ struct RouteIndexLists: Sendable {
         return self.ranges.count - 1
     }
 
-    /// Iterates over several lists in merged order.
+    /// Merges several sorted lists of route indices into one ascending sequence.
     struct MergeIterator {
         /// The unread range of one list.
         struct Cursor {

@@ -8,7 +8,7 @@ struct RouteMatchContext {
     /// The normalized path; see ``RequestPath``.
     let path: UnsafeRawBufferPointer
     let body: RequestBodyView
-    /// The request's remaining matching budget.
+    /// The CPU time left for matching this request against routes.
     let budget: MatchBudget
     private let cacheStorage: RequestAttributeCache?
 

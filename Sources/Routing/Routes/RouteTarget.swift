@@ -43,7 +43,7 @@ package struct RouteMatchResult: BitwiseCopyable {
 package enum RequestBodyView {
     /// A body may follow but has not been read.
     case unread
-    /// There is no body, or it exceeds every route's limit.
+    /// The request has no body, or the body is larger than any route's body condition inspects.
     case unusable
     /// The complete body, without framing.
     case whole(UnsafeRawBufferPointer)

@@ -6,7 +6,7 @@ package import HTTPWire
 ///
 /// The first match wins.
 package struct TCPRouter: Sendable {
-    /// Whether any route depends on the ClientHello; see ``needsHello(of:)``.
+    /// Whether any route depends on the ClientHello; see ``needsClientHello(of:)``.
     package let inspectsClientHello: Bool
     /// Indices of all pools that routes lead to.
     var poolIndices: [Int] { self.routes.map(\.pool) }

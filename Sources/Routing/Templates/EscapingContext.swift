@@ -62,7 +62,7 @@ package enum EscapingContext: Sendable, Equatable {
         case reference
     }
 
-    /// Appends a configured literal without escaping, merging a double slash at the join.
+    /// Appends literal template text without escaping, and avoids a double slash where it meets the existing output.
     func write(configured text: [UInt8], to output: inout [UInt8]) {
         let slash = UInt8(ascii: "/")
         let isSecond = (self == .uri || self == .path) && output.last == slash && text.first == slash
@@ -184,7 +184,7 @@ package enum EscapingContext: Sendable, Equatable {
         for byte in String(decoding: Array(value), as: UTF8.self).utf8 {
             switch byte {
             case UInt8(ascii: "\""), UInt8(ascii: "\\"): output.append(contentsOf: [UInt8(ascii: "\\"), byte])
-            // Escaped, since `</script>` would end a script within a page.
+            // Escape `<` too, since `</script>` would end a script that embeds the JSON in an HTML page.
             case 0..<0x20, UInt8(ascii: "<"):
                 let digits = String(byte, radix: 16)
                 output.append(contentsOf: "\\u00\(digits.count == 1 ? "0" : "")\(digits)".utf8)

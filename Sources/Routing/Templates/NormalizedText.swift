@@ -28,7 +28,7 @@ struct NormalizedText {
     /// `known` is its normalized form, if already computed.
     mutating func append(path: UnsafeRawBufferPointer, normalizedAs known: UnsafeRawBufferPointer?) {
         let (normalized, rawEndOffsets) = RequestPath.normalizedWithOffsets(path)
-        // The forms differ if dot segments were resolved earlier.
+        // The two normalized paths differ if dot segments were resolved earlier.
         if let known, !known.elementsEqual(normalized) { return self.append(text: known) }
         self.rawEndOffsets?.append(contentsOf: rawEndOffsets.map { $0 + self.raw.count })
         self.bytes += normalized
@@ -48,7 +48,8 @@ struct NormalizedText {
         self.append(text)
     }
 
-    /// The raw form of a range; nil if it overlaps plain text.
+    /// The original request bytes for a range of the normalized text; nil if the range overlaps text that is not
+    /// URI-encoded.
     fileprivate func raw(_ range: Range<Int>) -> ArraySlice<UInt8>? {
         guard let rawEndOffsets = self.rawEndOffsets else { return self.bytes[range] }
         guard !self.plainTextRanges.contains(where: { $0.overlaps(range) }) else { return nil }

@@ -74,7 +74,7 @@ package final class RouteTemplates: Sendable {
         let values = TemplateValues(request: request, requestID: requestID).with(groups)
         var expansion = Expansion()
         if self.needsRequestID { expansion.requestID = requestID }
-        // Expand these first, because a rejection response also gets these headers.
+        // Expand the response header templates first, because a rejected request's response also gets those headers.
         expansion.responseChanges = self.responseHeaders?.changes(values)
         expansion.isRejected = !self.expand(values, into: &expansion) || request.maps?.budget.isHeadMatchAborted == true
         return expansion
@@ -157,7 +157,7 @@ package final class RouteTemplates: Sendable {
     ///
     /// A redirect's host has no port.
     private static func isValidHost(_ text: String) -> Bool {
-        // An escape may hide a slash.
+        // Reject `%`, because a percent-encoded byte in the host could be a slash.
         !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { HeaderSyntax.isValidHost($0) }
     }
 }

@@ -49,9 +49,9 @@ package struct RequestFilter: Packable, Sendable, Hashable {
     package var pool: String?
     package var lowestStatus = 0
     package var highestStatus = 999
-    /// A path prefix.
+    /// The prefix that a request's path must have; nil matches all paths.
     package var path: String?
-    /// An address or a network.
+    /// The client IP address or network to match; nil matches all clients.
     package var client: String?
     /// The minimum request duration.
     package var microseconds: UInt64 = 0
@@ -77,7 +77,7 @@ package struct RequestSample: Packable, Codable, Sendable, Equatable {
     package var requests: [RequestRecord] = []
     /// The total number of matching requests.
     package var matched = 0
-    /// Live members whose requests are missing.
+    /// The live cluster members whose requests are not included in this sample.
     package var missing: [String] = []
     /// Whether the node rejected the filter because too many are active.
     package var isRejected = false

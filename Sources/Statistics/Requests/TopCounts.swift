@@ -1,6 +1,6 @@
-/// Approximate counts of the most frequent keys, in bounded memory.
+/// Approximate counts of the most frequent items, such as clients or paths, in bounded memory.
 ///
-/// Counts are never too high, and too low by at most ``error``. That also holds for absent keys.
+/// Counts are never too high, and too low by at most ``error``. That also holds for absent items.
 package struct TopCounts: Sendable, Equatable {
     package var counts: [String: Int] = [:]
     package var error = 0
@@ -64,7 +64,7 @@ package struct TopTraffic: Packable, Sendable, Equatable {
         failures.add(other.failures)
     }
 
-    /// Keeps only the top `limit` keys of each table.
+    /// Keeps only the `limit` most frequent clients, paths and failures.
     package mutating func trim(_ limit: Int) {
         clients.trim(limit)
         failingClients.trim(limit)
@@ -84,7 +84,7 @@ package struct TopTraffic: Packable, Sendable, Equatable {
 /// The ``TopTraffic`` of each of the last few minutes.
 package struct TopTrafficHistory: Packable, Sendable, Equatable {
     package static let count = 5
-    /// The maximum number of keys per table and minute.
+    /// The maximum number of clients, paths or failures kept in each table per minute.
     private static let maxKeys = 1_000
 
     /// One entry per minute, newest first.
@@ -104,7 +104,7 @@ package struct TopTrafficHistory: Packable, Sendable, Equatable {
         minutes[0].trim(Self.maxKeys)
     }
 
-    /// Adds the minutes of another node.
+    /// Merges another node's per-minute top traffic into this history.
     package mutating func add(_ other: Self) {
         for (index, minute) in other.minutes.prefix(Self.count).enumerated() { minutes[index].add(minute) }
     }
