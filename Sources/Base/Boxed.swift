@@ -13,7 +13,9 @@ package struct Boxed<Value> {
         init(_ value: Value) { self.value = value }
     }
 
-    /// Written as `Optional` here and in `Box`: with `?`, Swift adds an initializer expression that other modules must
+    /// The heap storage.
+    ///
+    /// Spelled `Optional` here and in `Box`, because with `?` Swift emits a default initializer that other modules must
     /// call.
     @usableFromInline
     var box: Optional<Box>

@@ -30,7 +30,7 @@ package struct ACMESettings: Sendable, Equatable {
 
     /// An ACME server (RFC 8555).
     package struct ACMEServer: Sendable, Equatable {
-        /// The URL of its ACME directory.
+        /// The ACME directory URL.
         package var url: String
         /// The PEM file of CAs that verify the server's certificate; nil, the default, uses the system trust store.
         package var caFile: String?
@@ -40,9 +40,9 @@ package struct ACMESettings: Sendable, Equatable {
             self.caFile = caFile
         }
 
-        /// `letsencrypt`.
+        /// The Let's Encrypt production server, configured as `letsencrypt`.
         package static let letsEncrypt = Self(url: "https://acme-v02.api.letsencrypt.org/directory")
-        /// `zerossl`, which requires an existing account.
+        /// The ZeroSSL server, configured as `zerossl`; it requires external account binding.
         static let zeroSSL = Self(url: "https://acme.zerossl.com/v2/DV90")
         /// ACME servers that can be configured by name.
         static let namedServers = [
@@ -69,7 +69,7 @@ package struct ACMESettings: Sendable, Equatable {
 
         /// The mechanism that creates and removes TXT records.
         package enum Provider: Sendable, Equatable {
-            /// A program for each of the two steps; both may be the same program.
+            /// External programs that create and remove the TXT record; both may be the same program.
             case programs(present: String, cleanup: String)
             /// A name server that accepts dynamic updates (RFC 2136).
             case server(Server)
@@ -77,7 +77,7 @@ package struct ACMESettings: Sendable, Equatable {
 
         /// A name server and the TSIG key for its updates.
         package struct Server: Sendable, Equatable {
-            /// Always an `.ip` endpoint.
+            /// The name server's address; always an IP address, never a host name.
             package var address: Endpoint
             package var keyName: String
             /// The file with the key in base64, for HMAC-SHA256.

@@ -3,11 +3,11 @@
 extension Route {
     /// How clients authenticate: one of `basic_auth`, `forward_auth`, `jwt` and `openid`.
     package enum AuthenticationMethod: Sendable, Equatable {
-        /// `basic_auth`.
+        /// HTTP Basic authentication (`basic_auth`).
         case basicAuth(BasicAuth)
-        /// `forward_auth`.
+        /// Authorization by an external service (`forward_auth`).
         case forwardAuth(ForwardAuth)
-        /// `jwt`.
+        /// JWT validation (`jwt`).
         case token(JWTAuth)
         /// `openid`, optionally combined with `jwt`.
         indirect case oidc(OIDC)
@@ -69,8 +69,9 @@ extension Route {
         ///
         /// Default `browsers`.
         package var loginFor = LoginAudience.browsers
-        /// The form of the return address passed to the login page; nil uses the path on the same host, otherwise the
-        /// URL.
+        /// Whether the login page gets the original request's path or full URL to return to.
+        ///
+        /// Nil passes the path if the login page is on the same host, otherwise the URL.
         package var returnTarget: ReturnTarget?
         /// The request headers sent to the auth service, besides those that Apus adds; nil sends all.
         package var sentHeaders: [String]?
@@ -83,7 +84,7 @@ extension Route {
             case none
         }
 
-        /// `return_to`.
+        /// `return_to`: whether the login page gets the original request's path or its full URL.
         package enum ReturnTarget: String, Sendable, CaseIterable { case path, url }
     }
 
@@ -108,9 +109,9 @@ extension Route {
     }
 
     package enum JWKSLocation: Sendable, Equatable {
-        /// `jwks_file`.
+        /// A local JWKS file (`jwks_file`).
         case file(String)
-        /// `jwks_url`.
+        /// A URL to fetch the JWKS from (`jwks_url`).
         case url(String)
     }
 

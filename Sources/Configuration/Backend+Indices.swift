@@ -1,5 +1,5 @@
 extension [Pool.Backend] {
-    /// How many entries of the other list a backend is compared with before it is looked up by name.
+    /// The number of neighbouring entries to scan for a backend before falling back to a lookup by name.
     private static var lookahead: Int { 4 }
 
     /// Returns each backend's index in another list, matched by name, or nil if it is absent.

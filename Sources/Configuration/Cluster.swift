@@ -1,7 +1,7 @@
 extension Configuration {
     /// The `cluster` section: member discovery and gossip settings; absent for a single node.
     package struct Cluster: Sendable, Equatable {
-        /// The cluster name, an input to packet sealing, so that two clusters with the same key stay separate.
+        /// The cluster name, an input to gossip encryption, so that two clusters with the same key stay separate.
         ///
         /// Default `apus`: most networks have one cluster.
         package var name: String
@@ -16,7 +16,7 @@ extension Configuration {
         ///
         /// Default none: the others join this node.
         package var join: [Endpoint]
-        /// How gossip is protected from hosts that are not members.
+        /// The encryption mode of gossip traffic.
         package var security: Security
         /// How often in-flight counts are sent to the other members, 20 ms to 1 s.
         ///
@@ -27,9 +27,9 @@ extension Configuration {
         /// Default 10 s: a slower transfer is stuck. The node does not wait if no member responds.
         package var joinTimeout: Duration
 
-        /// How gossip is protected from hosts that are not members.
+        /// Whether gossip traffic is encrypted with a shared key or sent in plaintext.
         package enum Security: Sendable, Equatable {
-            /// Packets are sealed with the first key of this file and opened with any of them.
+            /// Gossip is encrypted with the first key in this file; any of its keys can decrypt.
             case keyFile(String)
             /// No protection; requires an explicit `insecure: true`.
             case insecure
@@ -37,7 +37,7 @@ extension Configuration {
 
         /// Returns the settings for instance N on a host, with the `address` and `advertise` ports increased by N - 1.
         ///
-        /// `instance` ranges from 1 to ``maxInstance``, or is nil for an unnumbered node.
+        /// `instance` ranges from 1 to ``maxInstanceNumber``, or is nil for an unnumbered node.
         package func forInstance(_ instance: Int?) -> Cluster {
             let offset = max(0, (instance ?? 1) - 1)
             var cluster = self
@@ -46,7 +46,7 @@ extension Configuration {
             return cluster
         }
 
-        /// The highest instance whose ports are valid.
+        /// The highest instance number whose offset gossip ports are still valid.
         package var maxInstance: Int {
             let ports = [address, advertise].compactMap { endpoint -> Int? in
                 guard case .ip(_, let port)? = endpoint, port > 0 else { return nil }

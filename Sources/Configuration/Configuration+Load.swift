@@ -68,7 +68,7 @@ extension Configuration {
         for warning in report.warnings { warn(warning) }
         if let errors { throw errors }
         guard let configuration else {
-            preconditionFailure("a configuration that cannot be read has errors")
+            preconditionFailure("configuration parsing failed without reporting an error")
         }
         return configuration
     }

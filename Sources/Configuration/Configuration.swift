@@ -38,7 +38,7 @@ package struct Configuration: Sendable, Equatable {
     package var kubernetes: KubernetesSource?
     /// Lookup tables for request values, in file order; none by default.
     package var maps: [ValueMap] = []
-    /// Nil, the default, if the host does not take part in rollouts.
+    /// Settings for configuration rollouts; nil, the default, if the host does not take part.
     package var rollouts: Rollouts?
 
     /// The pools defined in the file; only these may reference files and URLs or serve TCP and UDP listeners.
@@ -47,7 +47,7 @@ package struct Configuration: Sendable, Equatable {
     package struct Health: Sendable, Equatable {
         /// The `FileDescriptorName=` of a socket unit shared by a host's instances, which reports the host's health.
         package var socket: String?
-        /// The address to bind otherwise; nil only if ``socket`` is set.
+        /// The address to bind if systemd passes no socket; nil only if ``socket`` is set.
         package var address: Endpoint?
 
         /// A health endpoint: a socket of systemd, an address, or both.

@@ -38,7 +38,7 @@ extension Listener.Limits {
 }
 
 extension Listener.Timeouts {
-    /// 10 s for a head, 30 s between reads of a body, 60 s idle.
+    /// Defaults: 10 s to read the request head, 30 s between body reads, and a 60 s idle timeout.
     package static let defaults = Self(head: .seconds(10), body: .seconds(30), idle: .seconds(60))
 }
 
@@ -48,7 +48,7 @@ extension Listener.Sessions {
 }
 
 extension Listener.HSTS {
-    /// Two years, without subdomains.
+    /// Defaults: a `max-age` of two years, without `includeSubDomains`.
     package static let defaults = Self(
         maxAge: .seconds(2 * 365 * 86_400),
         includesSubdomains: false,
@@ -72,7 +72,7 @@ extension Pool.Timeouts {
 }
 
 extension Pool.Queue {
-    /// 1,024 requests for 5 s.
+    /// Defaults: up to 1,024 queued requests, each waiting at most 5 s.
     package static let defaults = Self(limit: 1_024, timeout: .seconds(5))
 }
 
@@ -91,7 +91,7 @@ extension RetrySettings {
 }
 
 extension Pool.SlowStart {
-    /// A ramp of 30 s.
+    /// Default: a backend's weight ramps up over 30 s.
     package static let defaults = Self(window: .seconds(30))
 }
 
@@ -107,7 +107,7 @@ extension HealthCheck {
 }
 
 extension PassiveHealth {
-    /// Ejected after 5 failures for 10 s at first, 5 min at most, half of a pool at a time.
+    /// Defaults: 5 failures eject a backend for 10 s, growing to 5 min; at most half of a pool is ejected at once.
     package static let defaults = Self(
         consecutiveFailures: 5,
         statuses: [502...504],

@@ -33,7 +33,7 @@ package struct Listener: Sendable, Equatable {
     package var http2 = true
     /// Whether HTTP/3 is enabled on the same UDP port; default false.
     package var http3 = false
-    /// Unlimited by default.
+    /// The listener-wide rate limit; none by default.
     package var rateLimit: RateLimit?
     /// The per-client concurrency limit; unlimited by default.
     package var clientLimit: ClientLimit?
@@ -53,7 +53,7 @@ package struct Listener: Sendable, Equatable {
     package var upgrades = ["websocket"]
     /// The default CORS policy, also applied if no route matches; nil leaves CORS to the backends.
     package var cors: Route.CORS?
-    /// The defaults for the listener's routes.
+    /// The default response settings, inherited by the listener's routes.
     package var responseSettings = ResponseSettings()
     /// The routes of a `protocol: tcp` listener, in file order; nil on other listeners, which use ``routes``.
     package var streams: [StreamRoute]?

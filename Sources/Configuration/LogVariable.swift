@@ -9,12 +9,12 @@ extension Template {
         case method
         /// The request target as received.
         case target
-        /// `HTTP/1.1`, `HTTP/2`, `tcp`, ...
+        /// The client's protocol, such as `HTTP/1.1`, `HTTP/2` or `tcp`.
         case `protocol`
         case userAgent = "user_agent"
         /// The `Referer` header.
         case referer
-        /// `TLSv1.3`, ...
+        /// The negotiated TLS version, such as `TLSv1.3`.
         case tlsVersion = "tls_version"
         /// The SNI name, on a TCP listener.
         case serverName = "server_name"
@@ -28,9 +28,9 @@ extension Template {
         case error
         /// Why the node responded locally or ended the exchange.
         case reason
-        /// The rule that a rejected response violated.
+        /// The protocol violation for which a backend response was rejected.
         case cause
-        /// Backends that failed before, each with its reason.
+        /// The backends whose attempts failed for this request, each with the failure reason.
         case failedAttempts = "failed_attempts"
         /// Attempts that failed before the last one.
         case retries
@@ -52,11 +52,11 @@ extension Template {
         case connectedTime = "connected_ms"
         /// Milliseconds until the exchange ended.
         case totalTime = "total_ms"
-        /// ``sentTime`` in seconds.
+        /// Seconds until the request was sent to the backend.
         case sentSeconds = "sent_s"
-        /// ``responseStartTime`` in seconds.
+        /// Seconds until the backend began to respond.
         case responseStartSeconds = "answered_s"
-        /// ``totalTime`` in seconds.
+        /// Seconds until the exchange ended.
         case totalSeconds = "total_s"
         case request
         /// The time in Common Log Format.

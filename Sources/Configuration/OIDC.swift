@@ -15,7 +15,7 @@ extension Route {
         package struct Client: Sendable, Hashable {
             package var issuer: String
             package var id: String
-            /// Never logged; nil for a public client.
+            /// The OAuth client secret, which is never logged; nil for a public client.
             package var secret: String?
             /// The PEM file of CAs that verify the provider's certificate; nil uses the system trust store.
             package var caFile: String?

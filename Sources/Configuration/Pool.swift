@@ -26,7 +26,7 @@ package struct Pool: Sendable, Equatable {
         _modify { yield &options.value[keyPath: path] }
     }
 
-    /// How a pool treats its backends.
+    /// A pool's load balancing, health check and connection settings.
     @usableFromInline
     package struct Options: Sendable, Equatable {
         static let defaults = CopyOnWrite(Self())
@@ -35,7 +35,8 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default `round_robin`, as in nginx, HAProxy and Envoy.
         package var algorithm = Algorithm.roundRobin
-        /// What `consistent_hash` and `maglev` hash; default `client_ip`, which every request has.
+        /// The request attribute that `consistent_hash` and `maglev` hash; default `client_ip`, which every request
+        /// has.
         package var hashKey = HashKey.clientIP
         /// Active health check; nil when none is configured.
         @Boxed package var healthCheck: HealthCheck?
@@ -48,11 +49,11 @@ package struct Pool: Sendable, Equatable {
         /// Default 32, as nginx's documentation suggests; enough for a few thousand requests per second at 10 ms each.
         package var keepalive = 32
         package var timeouts = Timeouts.defaults
-        /// Requests that wait while every usable backend is at `max_connections`.
+        /// Limits for the queue in which requests wait while every usable backend is at `max_connections`.
         package var queue = Queue.defaults
         /// Whether the node is ready only while this pool has a usable backend.
         ///
-        /// Default false: one dead pool of many must not take the others' traffic away.
+        /// Default false, so that one failed pool does not take the node out of service for all other pools.
         package var critical = false
         /// The ramp-up for a backend that comes up; nil, the default, gives it its full share at once.
         ///
@@ -118,7 +119,7 @@ package struct Pool: Sendable, Equatable {
         case maglev
     }
 
-    /// What `consistent_hash` and `maglev` hash; a request without it is hashed by client address.
+    /// The request attribute that `consistent_hash` and `maglev` hash; if it is missing, the client address is used.
     package enum HashKey: Sendable, Equatable {
         case clientIP
         /// The value of a header, whose name is lowercase.
@@ -131,7 +132,7 @@ package struct Pool: Sendable, Equatable {
     }
 
     package struct Backend: Sendable, Equatable {
-        /// Unique within the pool; defaults to the address as written.
+        /// The backend name, unique within the pool; defaults to the address as written.
         package var name: String
         package var address: Endpoint
         /// Share of the pool's work relative to the others, 0 to 256; 0 takes none.
@@ -190,7 +191,7 @@ package struct Pool: Sendable, Equatable {
     package struct Timeouts: Sendable, Equatable {
         /// The timeout for establishing a connection; default 2 s.
         package var connect: Duration
-        /// From the end of the request to the head of the final response; default 30 s.
+        /// The timeout from the end of the request to the final response head; default 30 s.
         package var response: Duration
         /// The maximum inactivity during an exchange; default 60 s.
         package var idle: Duration
@@ -266,13 +267,13 @@ package struct HealthCheck: Sendable, Equatable {
         ///
         /// Default GET.
         package var method = "GET"
-        /// Default `/`.
+        /// The path that the health check requests; default `/`.
         package var path = "/"
         /// The value of `Host`; nil, the default, for the backend's address.
         package var host: String?
         /// Additional headers; a User-Agent replaces the default one.
         package var headers: [Route.HeaderLine] = []
-        /// Statuses of a healthy backend.
+        /// The response status codes that count as healthy.
         ///
         /// Default 200.
         package var expectedStatuses = [200...200]

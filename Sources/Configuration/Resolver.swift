@@ -7,7 +7,7 @@ extension Configuration {
         ///
         /// Default 1 s to 10 s: Consul uses a TTL of 0, and Docker 10 minutes.
         package var interval: ClosedRange<Duration> = .seconds(1)...(.seconds(10))
-        /// How long the last list of backends stays in use without a new one.
+        /// How long the last resolved backends stay in use while DNS lookups fail or return no records.
         package var hold = Hold()
         /// How long one name server may take to answer before the next is asked, 100 ms to 30 s.
         ///

@@ -9,12 +9,12 @@ package struct ResponseSettings: Sendable, Equatable {
     /// Whether machine-readable error bodies are intercepted too; true only if the route itself sets
     /// `intercept_errors`.
     package var interceptsAPIErrors = false
-    /// `compression`; nil for none.
+    /// Response compression settings (`compression`); nil if not configured.
     @Boxed package var compression: Compression?
     /// `rewrite_back`; nil, the default, rewrites only URIs that contain the backend-facing host.
     @Boxed package var rewriteBack: ReverseRewrite?
 
-    /// `response_rules`; nil for none.
+    /// Conditional response changes (`response_rules`); nil if not configured.
     package var rules: [ResponseRule]?
 
     /// An entry of `response_rules`: match conditions and the changes to apply.
@@ -25,7 +25,7 @@ package struct ResponseSettings: Sendable, Equatable {
         package var headerConditions: [Route.NamedValue] = []
         package var headers = Route.HeaderChanges()
         package var replacements: [Replacement] = []
-        /// Nil leaves `Expires` and `Cache-Control` alone.
+        /// The cache lifetime to set; nil leaves `Expires` and `Cache-Control` unchanged.
         package var expiry: Expiry?
         /// The new status; nil keeps the original.
         package var status: Int?
@@ -39,9 +39,9 @@ package struct ResponseSettings: Sendable, Equatable {
             package var text: String
         }
 
-        /// `expires`, as in nginx.
+        /// How to set `Expires` and `Cache-Control`, like nginx's `expires` directive.
         package enum Expiry: Sendable, Equatable {
-            /// Relative to the time of the response.
+            /// The response expires this long after it is sent.
             case after(Duration)
             /// `epoch`: browsers must always revalidate.
             case past
@@ -51,7 +51,7 @@ package struct ResponseSettings: Sendable, Equatable {
     }
 
     package struct ErrorPage: Sendable, Equatable {
-        /// One status, or all from 400 to 499 or from 500 to 599.
+        /// The statuses that use this error page: a single status, all 4xx or all 5xx.
         package var statuses: ClosedRange<Int>
         /// The format, derived from the file extension.
         package var format: Format
@@ -86,9 +86,9 @@ package struct ResponseSettings: Sendable, Equatable {
         package var level = 1
 
         package enum Encoding: String, Sendable, CaseIterable {
-            /// RFC 8878.
+            /// Zstandard compression (RFC 8878).
             case zstd
-            /// RFC 1952.
+            /// Gzip compression (RFC 1952).
             case gzip
         }
 
@@ -110,7 +110,7 @@ package struct ResponseSettings: Sendable, Equatable {
     }
 
     package struct ReverseRewrite: Sendable, Equatable {
-        /// Which URIs are rewritten besides those that the lists below name.
+        /// Which URIs in response headers are rewritten automatically, in addition to the explicit replacements.
         package var scope = Scope.hosts
         /// `locations`: URI prefixes to replace in Location, Content-Location and Refresh.
         package var locations: [Replacement] = []
@@ -122,13 +122,13 @@ package struct ResponseSettings: Sendable, Equatable {
         /// The settings where neither the route nor its listener has a `rewrite_back`.
         package static let defaults = Self()
 
-        /// How far a route's `rewrite` is undone.
+        /// Which URIs in response headers are mapped back from the backend's URL to the client's.
         package enum Scope: Sendable, Equatable {
-            /// `false`.
+            /// `rewrite_back: false`: no URI is rewritten automatically.
             case nothing
-            /// URIs with the backend-facing host; the default, since clients cannot use them.
+            /// Rewrites URIs that contain the backend-facing host; the default, since clients cannot use them.
             case hosts
-            /// `true`: paths without a host as well.
+            /// `rewrite_back: true`: also rewrites relative URIs, which have no host.
             case all
         }
     }

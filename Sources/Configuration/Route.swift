@@ -40,11 +40,11 @@ package struct Route: Sendable, Equatable {
         package var limits = Limits()
         /// Overrides the pool's retry policy.
         @Boxed package var retries: RetrySettings?
-        /// Applies in addition to the listener's rate limit.
+        /// The route's rate limit, applied in addition to the listener's.
         @Boxed package var rateLimit: RateLimit?
-        /// Applies in addition to the listener's client limit.
+        /// The route's per-client concurrency limit, applied in addition to the listener's.
         @Boxed package var clientLimit: ClientLimit?
-        /// These apply in addition to the listener's ban rules.
+        /// The route's ban rules, applied in addition to the listener's.
         package var bans: [BanRule] = []
         /// Overrides the listener's allowed `Upgrade` protocols.
         package var upgrades: [String]?
@@ -52,11 +52,12 @@ package struct Route: Sendable, Equatable {
         package var isTraced = true
         /// The route's own or inherited authentication; nil allows everyone.
         @Boxed package var authentication: AuthenticationMethod?
-        /// Whether its identity headers are stripped only from requests for its hosts, instead of on the whole listener.
+        /// Whether the route's identity headers are stripped only from requests for its hosts, instead of on the whole
+        /// listener.
         package var hasHostScopedIdentity = false
         /// The route's own or inherited CORS policy; nil leaves CORS to the backends.
         @Boxed package var cors: CORS?
-        /// Each value that is set overrides the listener's.
+        /// The route's response settings; each value that is set overrides the listener's.
         package var responseSettings = ResponseSettings()
     }
 
@@ -84,12 +85,12 @@ package struct Route: Sendable, Equatable {
     package struct Client: Sendable, Hashable {
         /// Networks and addresses; never empty.
         package var ranges: [AddressRange]
-        /// `{not: [...]}`.
+        /// Whether the client must be outside these ranges (`{not: [...]}`).
         package var isNegated = false
     }
 
     package enum Host: Sendable, Hashable {
-        /// The whole name.
+        /// Matches the host name exactly.
         case exact(String)
         /// `*.example.com`, stored as `example.com`: one or more labels before the suffix.
         case wildcard(suffix: String)
@@ -112,9 +113,9 @@ package struct Route: Sendable, Equatable {
     }
 
     package enum Value: Sendable, Equatable {
-        /// The value itself (the short form `name: "value"`).
+        /// Matches the value exactly (`name: "value"`).
         case exact(String)
-        /// `{prefix: x}`.
+        /// Matches values that start with the prefix (`{prefix: x}`).
         case prefix(String)
         /// `{regex: x}`: a PCRE2 regex that must match the whole value.
         case regex(String)

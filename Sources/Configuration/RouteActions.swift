@@ -5,7 +5,7 @@ package import Base
 extension Route {
     /// Where requests of a route go.
     package enum Target: Sendable, Equatable {
-        /// `pool`: its index in ``Configuration/pools``.
+        /// Proxies to one pool, given by its index in ``Configuration/pools``.
         case pool(Int)
         /// `pools`: a weighted split, chosen at random or consistently by `key`.
         case split([WeightedTarget], key: Pool.HashKey?)
@@ -17,7 +17,7 @@ extension Route {
         case respond(DirectResponse)
     }
 
-    /// An element of `pools`.
+    /// One destination of a weighted traffic split.
     package struct WeightedTarget: Sendable, Equatable {
         /// The index in ``Configuration/pools``; nil if ``status`` is set.
         package var pool: Int?
@@ -69,7 +69,7 @@ extension Route {
 
     /// The `redirect` of a route, which always produces an absolute URI.
     package struct Redirect: Sendable, Equatable {
-        /// 301 (the default), 302, 303, 307 or 308.
+        /// The redirect status: 301 (the default), 302, 303, 307 or 308.
         package var status = 301
         /// `http` or `https`; nil keeps the request's.
         package var scheme: String?
@@ -86,9 +86,9 @@ extension Route {
 
     /// The `respond` of a route: a fixed response, sent without a backend.
     package struct DirectResponse: Sendable, Equatable {
-        /// 200 (the default) to 599.
+        /// The response status, 200 (the default) to 599.
         package var status = 200
-        /// At most 64 KiB; empty by default.
+        /// The response body, at most 64 KiB; empty by default.
         package var body = ""
         /// Additional headers; with a body, `content-type` defaults to `text/plain; charset=utf-8`.
         package var headers: [HeaderLine] = []
@@ -97,7 +97,7 @@ extension Route {
     /// A configured header name and value.
     package struct HeaderLine: Sendable, Equatable {
         package var name: String
-        /// Visible ASCII and interior spaces.
+        /// The header value, limited to visible ASCII and interior spaces.
         package var value: String
     }
 
@@ -163,7 +163,7 @@ extension Route {
         package enum Selector: Sendable, Equatable {
             /// `json_pointer` (RFC 6901), as its unescaped tokens; empty for the whole document.
             case json(pointer: [String])
-            /// `form_field`: of an `application/x-www-form-urlencoded` body.
+            /// `form_field`: selects a field of an `application/x-www-form-urlencoded` body.
             case form(name: String)
             /// The raw body.
             case whole

@@ -1,7 +1,7 @@
 extension Route {
     /// `files`: serves static files for GET and HEAD; requests without a file fall back to the route's target.
     package struct Files: Sendable, Equatable {
-        /// An absolute path without a final `/`.
+        /// The document root: an absolute path without a trailing `/`.
         package var directory: String
         /// The index file names for a directory; the first that exists is served.
         package var index = ["index.html"]

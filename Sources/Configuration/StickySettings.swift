@@ -20,15 +20,15 @@ package struct StickySettings: Sendable, Equatable {
 
     /// The settings of the cookie that Apus sets.
     package struct Cookie: Sendable, Equatable {
-        /// Defaults to `apus-` and the pool name, so that pools on one host use separate cookies.
+        /// The cookie name; defaults to `apus-POOL`, so that pools on one host use separate cookies.
         package var name: String
         /// The lifetime since the last request, 1 s to 1 year; nil, the default, makes a session cookie.
         package var ttl: Duration?
-        /// Whether browsers send it over TLS only.
+        /// Whether the cookie has the Secure attribute.
         ///
-        /// Default `auto`: when it was set over TLS.
+        /// Default `auto`: only if the client connected over TLS.
         package var secure: Secure
-        /// Default `lax`, as in browsers.
+        /// The SameSite attribute; default `lax`, as in browsers.
         package var sameSite: SameSite
         /// The Path attribute; default `/`.
         package var path: String
@@ -38,7 +38,7 @@ package struct StickySettings: Sendable, Equatable {
 
     /// When a cookie is `Secure`.
     package enum Secure: String, Sendable, CaseIterable {
-        /// When the client's connection is TLS.
+        /// Sets the Secure attribute only if the client connected over TLS.
         case auto
         case always = "true"
         case never = "false"

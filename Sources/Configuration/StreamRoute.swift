@@ -8,7 +8,7 @@ package struct StreamRoute: Sendable, Equatable {
     package var protocols: [String] = []
     /// Whether the client must speak TLS, or must not (`tls`); nil for both.
     package var isSecure: Bool?
-    /// The client's address; nil for any.
+    /// The condition on the client's address; nil matches every client.
     package var client: Route.Client?
     /// Index of the pool in ``Configuration/pools``.
     package var pool: Int

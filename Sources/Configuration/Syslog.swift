@@ -1,11 +1,11 @@
 extension Configuration {
     /// A syslog server that logs go to.
     package struct Syslog: Sendable, Hashable {
-        /// Defaults to the local `/dev/log`.
+        /// The syslog server's address; defaults to the local `/dev/log`.
         package var address = Endpoint.unix("/dev/log")
         /// The transport for an IP address; default UDP.
         package var transport = Transport.udp
-        /// Default `local0`.
+        /// The syslog facility; default `local0`.
         package var facility = Facility.local0
         /// The program's name in each message.
         package var tag = "apus"
@@ -22,7 +22,7 @@ extension Configuration {
         package enum Facility: String, Sendable, CaseIterable {
             case user, daemon, local0, local1, local2, local3, local4, local5, local6, local7
 
-            /// The number that messages carry (RFC 5424 section 6.2.1).
+            /// The numeric facility code (RFC 5424 section 6.2.1).
             package var number: Int {
                 switch self {
                 case .user: 1

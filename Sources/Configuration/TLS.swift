@@ -1,7 +1,7 @@
 package struct CertificateFiles: Sendable, Hashable {
-    /// PEM: the leaf certificate, then its intermediates.
+    /// The path of the PEM file with the leaf certificate, followed by its intermediates.
     package var certificate: String
-    /// PEM: the private key; may be the same file.
+    /// The path of the PEM private key, which may be the certificate's file.
     package var key: String
 
     package init(certificate: String, key: String) {
@@ -17,7 +17,7 @@ package enum MinimumTLSVersion: String, Sendable, CaseIterable {
 
 /// Cipher suites of TLS 1.2, by OpenSSL's names; those of TLS 1.3 are all good and cannot be chosen.
 package enum TLSCiphers {
-    /// Mozilla's intermediate settings, without the suites that need parameters of their own (DHE).
+    /// The cipher suites of Mozilla's intermediate profile, except DHE suites, which need DH parameters.
     package static let intermediate = [
         "ECDHE-ECDSA-AES128-GCM-SHA256", "ECDHE-RSA-AES128-GCM-SHA256", "ECDHE-ECDSA-AES256-GCM-SHA384",
         "ECDHE-RSA-AES256-GCM-SHA384", "ECDHE-ECDSA-CHACHA20-POLY1305", "ECDHE-RSA-CHACHA20-POLY1305",
@@ -38,7 +38,7 @@ extension TLSCiphers {
 extension Listener {
     /// The `tls` settings of a listener.
     package struct TLS: Sendable, Equatable {
-        /// Selected by SNI; the first is the default.
+        /// The server certificates, selected by SNI; the first is the default.
         ///
         /// Empty only with ``acmeNames`` or ``supplied`` certificates.
         package var certificates: [CertificateFiles]
@@ -48,9 +48,9 @@ extension Listener {
         package var acmeNames: [String] = []
         /// Whether the ACME names are the exact hosts of the routes, including dynamic ones.
         package var ordersForRouteHosts = false
-        /// Default 1.2, as Mozilla's intermediate settings.
+        /// The minimum TLS version; default 1.2, as in Mozilla's intermediate profile.
         package var minimumVersion: MinimumTLSVersion
-        /// TLS 1.2 cipher suites, chosen by client preference; default ``TLSCiphers/intermediate``.
+        /// TLS 1.2 cipher suites, chosen by client preference; default ``TLSCiphers/mozillaIntermediate``.
         package var ciphers: [String]
         /// Client certificate (mTLS) settings; none are requested by default.
         package var clientCertificates: ClientCertificates?
@@ -59,7 +59,7 @@ extension Listener {
         package var handshakes: Handshakes
         /// Whether HTTP/2 is offered: the listener's `http2`.
         package var offersHTTP2 = true
-        /// The listener's `http3`.
+        /// Whether HTTP/3 is offered, copied from the listener's `http3` setting.
         package var offersHTTP3 = false
         /// Whether connections may carry any protocol, in which case ALPN negotiates one of ``protocols`` or none.
         package var carriesRawTCP = false
@@ -84,11 +84,11 @@ extension Listener {
 
     /// `Strict-Transport-Security` (RFC 6797).
     package struct HSTS: Sendable, Equatable {
-        /// Default two years, as in Mozilla's intermediate settings.
+        /// The HSTS `max-age`; default two years, as in Mozilla's intermediate profile.
         package var maxAge: Duration
-        /// Default false, since subdomains may belong to someone else.
+        /// Whether to send `includeSubDomains`; default false, since subdomains may belong to someone else.
         package var includesSubdomains: Bool
-        /// Whether the name may be in the preload lists that browsers come with; default false.
+        /// Whether to send the HSTS `preload` directive; default false.
         package var isPreloaded: Bool
     }
 
@@ -122,9 +122,9 @@ extension Pool {
         package var certificate: CertificateFiles?
         /// TLS material from a dynamic source, which replaces the files.
         package var supplied: SuppliedBackendTLS?
-        /// Default 1.2.
+        /// The minimum TLS version for backend connections; default 1.2.
         package var minimumVersion: MinimumTLSVersion
-        /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/intermediate``.
+        /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/mozillaIntermediate``.
         package var ciphers = TLSCiphers.intermediate
         /// Whether ALPN requests HTTP/2 (`protocol: h2`).
         package var wantsHTTP2 = false

@@ -12,17 +12,17 @@ package struct Template: Sendable, Equatable {
         case host
         /// `port`: the requested port.
         case port
-        /// `path`: as it was sent.
+        /// `path`: the request path as the client sent it.
         case path
-        /// `query`: as it was sent, without its `?`.
+        /// `query`: the query string as the client sent it, without the `?`.
         case query
-        /// `request_id`: the same in all templates for one request.
+        /// `request_id`: the request's ID, which is the same in all templates.
         case requestID
-        /// `certificate_subject`: of the client's certificate.
+        /// `certificate_subject`: the subject of the client certificate.
         case certificateSubject
-        /// `header:NAME`.
+        /// `header:NAME`: the value of a request header.
         case header(String)
-        /// `cookie:NAME`.
+        /// `cookie:NAME`: the value of a request cookie.
         case cookie(String)
         /// `query:NAME`: a parameter's value, decoded.
         case parameter(String)

@@ -34,7 +34,7 @@ package struct ValueMap: Sendable, Equatable {
     package enum Source: Sendable, Equatable {
         /// Inline entries.
         case entries([Entry])
-        /// In a file, which is read again when it changes.
+        /// Entries from a file, which is reloaded when it changes.
         case file(String)
     }
 

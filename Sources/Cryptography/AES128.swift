@@ -9,7 +9,7 @@ package struct AES128: Sendable {
     private var decryption = aes128_ctx()
 
     package init(key: SymmetricKey) {
-        precondition(key.bytes.count == Self.size, "a key of AES-128 has 16 bytes")
+        precondition(key.bytes.count == Self.size, "an AES-128 key must be 16 bytes")
         nettle_aes128_set_encrypt_key(&encryption, key.bytes)
         nettle_aes128_set_decrypt_key(&decryption, key.bytes)
     }
@@ -23,7 +23,7 @@ package struct AES128: Sendable {
         _ state: aes128_ctx,
         to block: [UInt8]
     ) -> [UInt8] {
-        precondition(block.count == size, "a block of AES has 16 bytes")
+        precondition(block.count == size, "an AES block must be 16 bytes")
         var (state, result) = (state, block)
         cipher(&state, size, &result, block)
         return result

@@ -36,7 +36,7 @@ package struct CertificateMetadata: Sendable, Equatable {
         )
         authorityKeyID = GnuTLSBytes.read { gnutls_x509_crt_get_authority_key_id(certificate, $0, $1, nil) } ?? []
         serial = GnuTLSBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
-        // The library returns one name after the other with its type, and an error after the last one.
+        // GnuTLS returns one subject alternative name per index, and an error after the last one.
         for index in UInt32(0)..<1_000 {
             var kind: CInt = 0
             let name = GnuTLSBytes.read { buffer, size in

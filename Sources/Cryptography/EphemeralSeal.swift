@@ -2,7 +2,7 @@ import CNettle
 
 /// Encrypts for one receiver with an ephemeral X25519 key exchange (RFC 7748).
 ///
-/// The receiver creates an ``Offer`` and sends its public key. This gives forward secrecy: recorded traffic stays
+/// The receiver creates a ``KeyPair`` and sends its public key. This gives forward secrecy: recorded traffic stays
 /// secret even if all long-term keys leak. It does not authenticate the peer, so both messages must be authenticated
 /// separately.
 package enum EphemeralSeal {
@@ -13,7 +13,7 @@ package enum EphemeralSeal {
     /// The receiver's ephemeral key pair, kept until the response arrives.
     package struct Offer: Sendable {
         private let secret: [UInt8]
-        /// The key that is sent to the other side.
+        /// The X25519 public key to send to the peer.
         package let publicKey: [UInt8]
 
         /// Creates a key pair from a random, single-use `secret`; nil unless it has ``EphemeralSeal/keySize`` bytes.
@@ -25,7 +25,7 @@ package enum EphemeralSeal {
             self.publicKey = publicKey
         }
 
-        /// Decrypts bytes that were encrypted for this offer; nil for any others.
+        /// Decrypts a message that was encrypted for this key pair; nil if decryption fails.
         package func open(_ sealed: [UInt8]) -> [UInt8]? {
             guard sealed.count >= keySize else { return nil }
             let other = Array(sealed.prefix(keySize))
@@ -33,7 +33,7 @@ package enum EphemeralSeal {
             return AES256GCM.open(sealed[keySize...], key: key, nonce: nonce, authenticating: [])
         }
 
-        /// The key that both sides derive; nil when the other side's public key is not safe.
+        /// Derives the shared AES key by X25519; nil if the peer's public key is unsafe.
         fileprivate func key(with other: [UInt8], receiver: [UInt8], sender: [UInt8]) -> SymmetricKey? {
             var shared = [UInt8](repeating: 0, count: keySize)
             nettle_curve25519_mul(&shared, secret, other)
@@ -43,11 +43,11 @@ package enum EphemeralSeal {
         }
     }
 
-    /// Encrypts bytes for an offer.
+    /// Encrypts a message for a receiver's ephemeral public key.
     ///
     /// - Parameters:
     ///   - plain: The plaintext.
-    ///   - publicKey: The offer's public key.
+    ///   - publicKey: The receiver's public key.
     ///   - secret: ``keySize`` random bytes that are used once.
     /// - Returns: The sender's public key followed by the ciphertext; nil for keys of the wrong size.
     package static func seal(_ plain: [UInt8], for publicKey: [UInt8], secret: [UInt8]) -> [UInt8]? {

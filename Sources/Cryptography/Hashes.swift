@@ -54,7 +54,7 @@ package enum HKDFSHA256 {
     ///   - count: Bytes of the key, at most 8,160.
     /// - Returns: The key.
     package static func key(from secret: SymmetricKey, salt: [UInt8], info: [UInt8], count: Int) -> SymmetricKey {
-        precondition((0...255 * SHA256.byteCount).contains(count), "HKDF-SHA256 gives 8,160 bytes at most")
+        precondition((0...255 * SHA256.byteCount).contains(count), "HKDF-SHA256 output exceeds 8,160 bytes")
         let extracted = HMACSHA256(key: SymmetricKey(data: salt)).authenticationCode(of: secret.bytes)
         let expander = HMACSHA256(key: SymmetricKey(data: extracted))
         var key: [UInt8] = []

@@ -2,7 +2,7 @@ import CGnuTLS
 
 /// A P-256 private key for certificates and signed requests; never logged.
 package struct SigningKey: Sendable, Equatable {
-    /// Bytes of a coordinate, and of each half of a signature.
+    /// The size in bytes of a curve coordinate, and of a signature's R and S values.
     private static let coordinateSize = 32
 
     /// PKCS #8 in PEM, without a passphrase.

@@ -14,7 +14,8 @@ package final class TrustAnchors: @unchecked Sendable {
     private let list: gnutls_x509_trust_list_t
     private let depth: Int?
 
-    /// Returns nil if the TLS library suffices, because every DER certificate chains to a root in the set.
+    /// Creates the trust anchors; nil if the TLS library can verify alone, because every DER certificate chains to a
+    /// root in the set.
     ///
     /// `isNeeded` forces creation, for connections that the TLS library does not verify. `depth` limits the number of
     /// intermediate CAs, which the TLS library cannot do.

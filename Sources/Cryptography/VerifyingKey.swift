@@ -15,7 +15,7 @@ package enum VerifyingKey: Sendable, Hashable {
         case p384 = "P-384"
         case p521 = "P-521"
 
-        /// Bytes of a coordinate, and of each half of a signature.
+        /// The size in bytes of a curve coordinate, and of a signature's R and S values.
         package var coordinateSize: Int {
             switch self {
             case .p256: 32

@@ -2,18 +2,19 @@ import Glibc
 
 /// Writes log lines to a file, a pipe, a terminal or a socket.
 final class FileDescriptorSink: LogSink {
-    /// The most bytes in one write to anything but a file: a pipe accepts that many either completely or not at all (PIPE_BUF of
-    /// pipe(7)), so the lines of several processes do not mix.
+    /// The maximum size of one write to a pipe, terminal or socket.
+    ///
+    /// Pipe writes up to PIPE_BUF are atomic, so lines from several processes do not interleave.
     private static let maxAtomicWrite = 4_096
 
     private enum Kind {
-        /// A file, which accepts everything at once.
+        /// A regular file, where writes never fail with EAGAIN.
         case file
-        /// A pipe, which accepts data as far as it has room.
+        /// A pipe, which is writable only while its buffer has space.
         case pipe
-        /// A terminal, which may report that it has room and still accept nothing.
+        /// A terminal, which may poll as writable and still accept no bytes.
         case terminal
-        /// A socket, which accepts data as far as it has room.
+        /// A socket, which is writable only while its send buffer has space.
         case socket
     }
 
@@ -23,7 +24,7 @@ final class FileDescriptorSink: LogSink {
     private var descriptor: CInt = -1
     private var ownsDescriptor = true
     private var kind = Kind.file
-    /// The file's length after a failed write; -1 while it does not matter.
+    /// The file's length after a failed write, used to detect appends by other processes; otherwise -1.
     private var lengthAtFailure: off_t = -1
 
     /// Appends to a file, which is created if necessary.
@@ -124,7 +125,7 @@ final class FileDescriptorSink: LogSink {
         return UnsafeRawBufferPointer(rebasing: bytes[..<end])
     }
 
-    /// Whether a write would not block: the reader has room, or is gone, which the write then reports.
+    /// Whether a write would return without blocking, because there is buffer space or the reader has closed its end.
     private var isWritable: Bool {
         var wanted = pollfd(fd: self.descriptor, events: Int16(POLLOUT), revents: 0)
         return poll(&wanted, 1, 0) != 0

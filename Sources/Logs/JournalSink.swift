@@ -1,13 +1,13 @@
 import Base
 import Glibc
 
-/// Sends messages with fields to the journal's socket, one in each datagram (systemd's native protocol).
+/// Sends structured log messages to journald, one per datagram, in its native protocol.
 ///
-/// The systemd library blocks while the journal accepts nothing; this returns instead and reports that.
+/// Unlike libsystemd, this sink does not block when the journal's socket is full.
 final class JournalSink: LogSink {
     static let standardPath = "/run/systemd/journal/socket"
 
-    /// nil for a path that is too long for a socket.
+    /// The journal's socket address; nil if the path is too long for a Unix socket.
     private let address: SocketAddressBytes?
     private var socket: CInt = -1
 

@@ -2,7 +2,7 @@ import Synchronization
 
 /// Counts dropped log output.
 ///
-/// Outputs that replace one another may share an instance.
+/// A `LogOutput` and its replacement may share an instance, which preserves the totals.
 package final class LogLossCounters: Sendable {
     package struct Losses: Sendable, Equatable {
         /// The number of dropped chunks, each of one or more lines.

@@ -7,7 +7,7 @@ extension LogOutput.Destination {
     private enum SizeLimits {
         /// The default `maxMessageSize` of rsyslog, excluding the length prefix.
         static let syslog = 8_096
-        /// A datagram over IPv4.
+        /// The maximum UDP payload over IPv4.
         static let datagram = 65_507
         /// The atomic write size of a pipe with several writers (PIPE_BUF in pipe(7)).
         static let sharedPipe = 4_096

@@ -16,9 +16,9 @@ package final class LogOutput: Sendable {
 
     /// The time without progress after which ``close()`` and ``flush()`` stop waiting.
     private static let stallTimeout = Duration.seconds(2)
-    /// The corresponding timeout while writes fail.
+    /// The time after which ``close()`` and ``flush()`` stop waiting while writes fail.
     ///
-    /// A restarting journal is back by then.
+    /// It is long enough for journald to restart.
     private static let errorTimeout = Duration.milliseconds(500)
     /// The longest time to wait for the last lines, or for the destination to open.
     private static let closeTimeout = Duration.seconds(5)
@@ -32,7 +32,7 @@ package final class LogOutput: Sendable {
     ///   - destination: Where to write.
     ///   - maxBytes: The queue size, beyond which the oldest lines are dropped.
     ///   - counts: The counters for dropped output.
-    ///   - gapNotice: Builds a line that reports the number of dropped chunks, or nil for none.
+    ///   - droppedLinesNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
         _ destination: Destination,
         maxBytes: Int,
@@ -69,7 +69,7 @@ package final class LogOutput: Sendable {
     /// A description of the present problem with the destination; nil when there is none.
     package var errorMessage: String? { self.queue.errorMessage ?? self.queue.reopenError }
 
-    /// Closes a file that was renamed, and continues in a new one with the original name; returns before that is done.
+    /// Asynchronously reopens the log file at its original path after log rotation.
     package func reopen() {
         self.queue.reopen()
         self.thread.wake()
@@ -88,9 +88,9 @@ package final class LogOutput: Sendable {
         }
     }
 
-    /// Waits until everything is written, as long as there is progress.
+    /// Waits until all queued lines are written, giving up if the destination stalls.
     ///
-    /// - Returns: Whether all was written.
+    /// - Returns: Whether all lines were written.
     @discardableResult
     package func flush() async -> Bool {
         let begin = ContinuousClock.now

@@ -1,11 +1,11 @@
 import Synchronization
 
-/// The text that waits to be written to one destination; shared by the threads that log and the thread that writes.
+/// A bounded queue of log lines for one destination, shared by the logging threads and the writer thread.
 ///
-/// Its size is limited. When it is full, the oldest text is dropped: the newest shows what is happening now, and the last lines
-/// of a node show how it ended.
+/// When it is full, the oldest lines are dropped, since the newest show the node's current state or why it exited.
 final class LogQueue: Sendable {
-    /// The most queued bytes while nothing can be written: a full disk may stay full for long, and memory is needed for traffic.
+    /// The queue's size limit while writes fail; a disk may stay full for a long time, and memory is needed for
+    /// traffic.
     static let maxFailingBytes = 1 << 20
 
     /// The next step for the writing thread.
@@ -15,7 +15,7 @@ final class LogQueue: Sendable {
         case reportGap(Int)
         /// Close the destination, since no more text follows.
         case close
-        /// Wait for more.
+        /// The queue is empty; wait for more log lines.
         case idle
     }
 
@@ -28,7 +28,7 @@ final class LogQueue: Sendable {
         /// The number of chunks dropped since the last notice.
         var unreportedDropCount = 0
         var isOpen = false
-        /// Why nothing can be written; nil when there is no problem.
+        /// The current error from opening or writing the destination, if any.
         var errorMessage: String?
         var isReopenWanted = false
         /// Why reopening the file after rotation failed, if it did.
@@ -43,7 +43,7 @@ final class LogQueue: Sendable {
 
     /// Creates an empty queue.
     ///
-    /// If `reportsGaps`, a notice is logged where lines were dropped.
+    /// If `reportsDroppedLines`, a notice is logged where lines were dropped.
     init(maxBytes: Int, reportsGaps: Bool, counts: LogLossCounters) {
         self.maxBytes = maxBytes
         self.reportsGaps = reportsGaps
@@ -66,7 +66,7 @@ final class LogQueue: Sendable {
     /// Bytes that are still to be written.
     var unwrittenBytes: Int { self.state.withLock { $0.pendingChunks.byteCount + $0.inProgressBytes } }
 
-    /// Why nothing can be written; nil when it can.
+    /// The current error from opening or writing the destination, if any.
     var errorMessage: String? { self.state.withLock { $0.errorMessage } }
 
     /// Why reopening the file after rotation failed, if it did.
@@ -79,7 +79,7 @@ final class LogQueue: Sendable {
         self.state.withLock { $0.isReopenWanted = true }
     }
 
-    /// Ends the queue, after writing the queued text or without it.
+    /// Closes the queue; pending lines are discarded if `dropsRest` is set, and otherwise still written.
     func end(dropsRest: Bool) {
         let (dropped, inProgressBytes) = self.state.withLock { state -> ([[UInt8]], Int) in
             guard state.closeMode != .now else { return ([], 0) }
@@ -101,7 +101,8 @@ final class LogQueue: Sendable {
         self.state.withLock { state in
             if self.reportsGaps, state.unreportedDropCount > 0, state.closeMode != .now {
                 defer { state.unreportedDropCount = 0 }
-                // The notice's length is not known yet. Any positive number marks a write in progress.
+                // The length of the dropped-lines notice is not known yet; any positive number marks a write in
+                // progress.
                 state.inProgressBytes = 1
                 return .reportGap(state.unreportedDropCount)
             }
@@ -121,7 +122,7 @@ final class LogQueue: Sendable {
         }
     }
 
-    /// Whether no more text is accepted.
+    /// Whether the queue is closing and accepts no more lines.
     var isEnding: Bool { self.state.withLock { $0.closeMode != .no } }
 
     /// Whether the queue was closed without flushing.

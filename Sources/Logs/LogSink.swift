@@ -2,7 +2,7 @@ import Glibc
 
 /// A destination that the log thread writes to without ever waiting for a reader.
 protocol LogSink: AnyObject {
-    /// Writes some of the bytes from the beginning, or all of them.
+    /// Writes as many bytes as possible without blocking; the write may be partial.
     func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult
 
     /// Opens the destination if it is not open.
@@ -18,7 +18,7 @@ protocol LogSink: AnyObject {
     /// How to continue a line of which only the beginning was written before a failure.
     func continuation() -> LineContinuation
 
-    /// Closes the destination, if this opened it.
+    /// Closes the file descriptor, unless it was inherited.
     func close()
 
     /// The prefix of the error message for a failed write.
@@ -34,11 +34,11 @@ enum LogWriteResult: Equatable {
     case wrote(Int)
     /// The destination is full; poll(2) reports when this descriptor has room again.
     case full(CInt)
-    /// The destination is full, and there is no event when it has room again.
+    /// The destination is full and cannot be polled for writability, so retry after a delay.
     case busy
     /// Writing failed with this `errno`.
     case failed(CInt)
-    /// This chunk cannot be written, but others can.
+    /// The destination rejected this chunk of log lines; later chunks may still succeed.
     case rejected
 }
 
@@ -55,7 +55,7 @@ enum LineContinuation: Equatable {
 package struct LogFailure: Error, CustomStringConvertible, Equatable {
     /// A description of what cannot be opened or written.
     package var subject: String
-    /// The value of errno; 0 when the subject is the whole message.
+    /// The errno value; 0 if the failure has no system error.
     package var errno: CInt
 
     /// For operators: the subject and the system's error message.

@@ -10,7 +10,7 @@ import Synchronization
 final class LogThread: Sendable {
     static let shared = LogThread()
 
-    /// A writer that is being passed to the thread, and is used only there from then on.
+    /// Transfers a non-Sendable `LogWriter` to the log thread, which then owns it.
     private struct PendingWriter: @unchecked Sendable {
         let writer: LogWriter
     }

@@ -1,6 +1,6 @@
 /// Writes one destination's queue incrementally on the shared log thread.
 final class LogWriter {
-    /// When the writer can continue.
+    /// The result of a write step, which tells the log thread when to run this writer again.
     enum Step {
         /// Wait for new log lines.
         case idle
@@ -18,21 +18,21 @@ final class LogWriter {
     private static let bytesPerStep = 1 << 20
     /// Nanoseconds until writing is tried again after a failure.
     private static let failureRetryDelay: UInt64 = 250_000_000
-    /// Nanoseconds until writing is tried again for a full destination that does not report when it has room.
+    /// The retry delay in nanoseconds for a full destination that cannot be polled for writability.
     private static let busyRetryDelay: UInt64 = 10_000_000
 
     private let queue: LogQueue
     private let sink: any LogSink
     private let gapNotice: @Sendable (Int) -> [UInt8]
-    /// The chunk being written, of which ``written`` bytes are done.
+    /// The chunk being written, of which ``writtenByteCount`` bytes are done.
     private var chunk: [UInt8] = []
     private var written = 0
-    /// Whether a line feed must be written before the rest.
+    /// Whether a line feed must be written first, to terminate a partly written line.
     private var needsLineEnd = false
     private var hasFailed = false
     private var retryAt: UInt64 = 0
 
-    /// `gapNotice` builds the line that reports a number of dropped chunks.
+    /// `droppedLinesNotice` builds the line that reports a number of dropped chunks.
     init(queue: LogQueue, sink: any LogSink, gapNotice: @escaping @Sendable (Int) -> [UInt8]) {
         self.queue = queue
         self.sink = sink
@@ -115,7 +115,7 @@ final class LogWriter {
         self.hasFailed = true
         self.retryAt = now + Self.failureRetryDelay
         self.queue.recordFailure(errorMessage, unwritten: self.unwrittenByteCount)
-        // An output that is being closed gives up at once, since it would not be tried again.
+        // If the log is closing, drop the unwritten lines instead of scheduling a retry.
         guard !self.queue.isEnding else {
             self.queue.end(dropsRest: true)
             return self.end()

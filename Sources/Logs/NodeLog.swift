@@ -19,7 +19,7 @@ package final class NodeLog: Sendable {
     private let standardError: LogOutput
     private let messages: LogOutput
     private let threshold = Mutex(Logger.Level.info)
-    /// The most bytes of a line in ``messages``.
+    /// The maximum line length in bytes for the main log output.
     private let maxLine: Int
     private let syslog = Mutex<Syslog?>(nil)
 
@@ -89,7 +89,7 @@ package final class NodeLog: Sendable {
         self.syslog.withLock { $0 = new }
     }
 
-    /// Why messages cannot be written now; nil when they can.
+    /// The current write error of the main log output, if any.
     var errorMessage: String? { self.messages.errorMessage }
 
     /// Lines that were dropped so far.
@@ -128,7 +128,7 @@ extension NodeLog {
         let nodeLog: NodeLog
         let label: String
         var metadata: Logger.Metadata = [:]
-        /// The logger's own level; set by parts of the program that log less than the others.
+        /// This logger's level override, set by components that should log less than the rest of the node.
         private var ownLevel: Logger.Level?
 
         init(nodeLog: NodeLog, label: String) {

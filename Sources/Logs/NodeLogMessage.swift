@@ -16,7 +16,7 @@ struct NodeLogMessage {
 
     /// The line formats, by destination.
     enum Format: Sendable {
-        /// A file, or input of a program: the time and all fields come before the message.
+        /// For files and log collectors: the timestamp and all fields precede the message.
         case file
         /// A terminal with a person watching: the message comes first.
         case terminal
@@ -58,7 +58,7 @@ struct NodeLogMessage {
 
     // MARK: Files
 
-    // 2026-12-22T13:00:00+0000 notice apus: node=lb-1 pool=web [Proxy] backend is up
+    // Example: 2026-12-22T13:00:00+0000 notice apus: node=lb-1 pool=web [Proxy] backend is up
     private var fileLine: String {
         let fields = self.sortedMetadata.map { " \($0.key)=\($0.value)" }.joined()
         let time = Self.now(as: "%Y-%m-%dT%H:%M:%S%z")
@@ -76,12 +76,12 @@ struct NodeLogMessage {
 
     // MARK: Syslog
 
-    // backend is up node=lb-1 pool=web
+    // Example: backend is up node=lb-1 pool=web
     private var syslogLine: String { self.text + self.sortedMetadata.map { " \($0.key)=\($0.value)" }.joined() }
 
     // MARK: Terminals
 
-    // backend is down: status 500 pool=web backend=10.0.0.1:80 time=13:00:00
+    // Example: backend is down: status 500 pool=web backend=10.0.0.1:80 time=13:00:00
     private var terminalLine: String {
         let level = self.level >= .warning ? " level=\(self.level)" : ""
         return "\(self.briefLine)\(level) time=\(Self.now(as: "%H:%M:%S"))"
@@ -90,7 +90,7 @@ struct NodeLogMessage {
     /// The message and its fields, without the time and node name.
     var briefLine: String {
         var rest = self.metadata
-        // A person at a terminal knows which node it is.
+        // Omit the node name, which is obvious to someone running the node in a terminal.
         rest["node"] = nil
         let reason = rest.removeValue(forKey: "reason").map { ": \($0)" } ?? ""
         let first = ["pool", "backend"].compactMap { key in rest.removeValue(forKey: key).map { (key, "\($0)") } }

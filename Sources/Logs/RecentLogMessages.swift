@@ -27,7 +27,7 @@ package final class RecentLogMessages: Sendable {
     /// Keeps a message, if it is severe enough.
     func record(_ message: NodeLogMessage) {
         guard message.level >= Self.level else { return }
-        // These messages are shown without an admin token, which client addresses require.
+        // Remove client addresses, because recent messages can be read without an admin token.
         var message = message
         message.metadata["client"] = nil
         let text = TextSanitizer.sanitize(message.briefLine, maxBytes: Self.maxSize)

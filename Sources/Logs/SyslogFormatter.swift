@@ -35,10 +35,10 @@ struct SyslogFormatter {
         self.host = Self.hostName
     }
 
-    /// A line of a log with its severity in front, such as `<4>`, which the message then carries.
+    /// Prefixes a log line with its syslog severity, such as `<4>`.
     static func line(severity: CInt, _ text: String) -> [UInt8] { Array("<\(severity)>\(text)\n".utf8) }
 
-    /// The message for a line, which has no line feed at its end.
+    /// Formats a log line, given without its line feed, as a syslog message.
     mutating func message(for line: some Collection<UInt8>) -> [UInt8] {
         let (severity, text) = self.split(line)
         let message = Array(self.header(severity: severity).utf8) + text

@@ -23,7 +23,7 @@ final class SyslogHostResolver: Sendable {
         self.port = port
     }
 
-    /// The present result; the first call, and the first one after a failure, begin a look-up.
+    /// The current DNS result; the first access, and the first after a failure, starts a lookup.
     var result: Result {
         let (result, begins) = self.state.withLock { state -> (Result, Bool) in
             switch state {

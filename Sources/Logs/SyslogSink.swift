@@ -15,7 +15,7 @@ final class SyslogSink: LogSink {
     /// The number of addresses tried since the last success.
     private var triedAddressCount = 0
     private var isConnecting = false
-    /// The unsent rest of a message over TCP, and the length of its line.
+    /// The unsent bytes of a partly sent TCP message, and the length of the log line that it came from.
     private var unsentRemainder: (message: ArraySlice<UInt8>, line: Int)?
     private var unconfirmed = UnconfirmedDatagrams()
 
@@ -65,8 +65,8 @@ final class SyslogSink: LogSink {
         }
         switch self.resolver?.result {
         case .found(let addresses): return addresses
-        case .failed(let reason): throw LogFailure(subject: "cannot find the syslog server: \(reason)", errno: 0)
-        case .inProgress, nil: throw LogFailure(subject: "the syslog server's name is being looked up", errno: EAGAIN)
+        case .failed(let reason): throw LogFailure(subject: "cannot resolve syslog server: \(reason)", errno: 0)
+        case .inProgress, nil: throw LogFailure(subject: "waiting to resolve the syslog server's name", errno: EAGAIN)
         }
     }
 
@@ -89,7 +89,7 @@ final class SyslogSink: LogSink {
         let socket = Glibc.socket(address.family, kind | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue), 0)
         guard socket >= 0 else { return errno }
         if self.isStream, self.addresses.count > 1 {
-            // Gives up after 3 seconds, not after two minutes.
+            // Limit SYN retries, so that connecting times out after 3 seconds instead of two minutes.
             var repetitions: CInt = 1
             setsockopt(socket, CInt(IPPROTO_TCP), TCP_SYNCNT, &repetitions, socklen_t(MemoryLayout<CInt>.size))
         }

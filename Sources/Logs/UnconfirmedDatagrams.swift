@@ -10,7 +10,7 @@ struct UnconfirmedDatagrams {
     private var sentCount = 0
     private var since = ContinuousClock.now
 
-    /// Restarts for a new address.
+    /// Resets the send position, so that the stored datagrams are resent to a new server address.
     mutating func begin() { (self.sentCount, self.since) = (0, .now) }
 
     /// The next message to send again.

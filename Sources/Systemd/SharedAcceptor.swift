@@ -1,5 +1,5 @@
-// Both modules are imported for `timeval`: its header is included by both, and belongs to the one that a build happens to read
-// first.
+// Both modules include the header for `timeval`, and the compiler attributes it to whichever it reads first, so import
+// both.
 import CLinux
 import CSystemd
 import Glibc
@@ -20,9 +20,9 @@ import Synchronization
 package final class SharedAcceptor: Sendable {
     /// The acceptor's callbacks; all are called on its thread, and must not block.
     package struct Hooks: Sendable {
-        /// Whether this process accepts its share of connections.
+        /// Whether this process should accept new connections.
         ///
-        /// If not, it accepts only those left unclaimed for a while.
+        /// If not, it accepts only those that other processes leave in the accept queue for a while.
         package var shouldAccept: @Sendable () -> Bool = { true }
         /// Whether one more connection can be served; if not, this is called again a millisecond later.
         package var hasCapacity: @Sendable () -> Bool = { true }
@@ -41,8 +41,8 @@ package final class SharedAcceptor: Sendable {
 
     /// Milliseconds until ``Hooks/hasCapacity`` is called again after it returned false.
     private static let capacityRetryDelay: CInt = 1
-    /// Milliseconds between two checks of the queue: a process may have been woken for a connection and ended before it accepted
-    /// it.
+    /// The interval in milliseconds for polling the accept queue, in case a woken process exited before accepting its
+    /// connection.
     private static let pollInterval: CInt = 100
     /// Milliseconds between two attempts while descriptors or memory have run out.
     private static let exhaustionRetryDelay: CInt = 100
@@ -135,7 +135,7 @@ package final class SharedAcceptor: Sendable {
         self.isStopped.store(true, ordering: .releasing)
         close(self.stopPipe.held)
         pthread_join(thread, nil)
-        // The epoll instance is closed first, because it watches the others.
+        // Close the epoll instance before the descriptors that are registered with it.
         for descriptor in [self.epollFD, self.stopPipe.watched, self.socket] { close(descriptor) }
     }
 
@@ -188,7 +188,7 @@ package final class SharedAcceptor: Sendable {
                 self.hooks.exhausted(failure ?? 0)
                 self.pause(milliseconds: Self.exhaustionRetryDelay)
             case .some(let code):
-                // Checked first, since stopping may have caused the failure.
+                // Do not report the failure after `stop()`, which may have caused it.
                 if !self.isStopped.load(ordering: .acquiring) { self.hooks.broken(code) }
                 return
             }
@@ -197,7 +197,8 @@ package final class SharedAcceptor: Sendable {
 
     /// Joins the kernel's wait queue until this process is woken for a connection, and leaves the queue.
     private func waitExclusively() -> PollResult {
-        // A newly added watch is last in the queue, and immediately reports connections that are waiting already.
+        // Re-registering with epoll moves this process to the end of the wait queue, and reports any pending
+        // connections immediately.
         var event = clinux_event(events: CLINUX_READABLE | CLINUX_EXCLUSIVE, data: UInt64(self.socket))
         guard clinux_epoll_control(self.epollFD, CLINUX_WATCH, self.socket, &event) == 0 else { return .broken(errno) }
         defer { _ = clinux_epoll_control(self.epollFD, CLINUX_UNWATCH, self.socket, &event) }
@@ -205,8 +206,8 @@ package final class SharedAcceptor: Sendable {
         let count = clinux_epoll_wait(self.epollFD, &events, 2, self.maxWait)
         for index in 0..<max(0, Int(count)) where events[index].data == UInt64(self.socket) {
             guard events[index].events == CLINUX_READABLE else { return .broken(EBADF) }
-            // Recheck both, since they may have changed during the wait. If this process declines, another finds the
-            // connection on its next poll.
+            // Recheck both hooks, since their results may have changed during the wait. If this process declines,
+            // another finds the connection on its next poll.
             return self.hooks.shouldAccept() && self.hooks.hasCapacity() ? .connection : .nothing
         }
         return .nothing

@@ -33,11 +33,11 @@ package struct SpanQueue: Sendable {
     /// The longest `Retry-After` that is honored, in seconds.
     private static let maxRetryAfter = 600.0
 
-    /// The numbers of spans so far.
+    /// The running totals of exported, rejected and dropped spans.
     package private(set) var counts = Counts()
     /// The maximum number of queued bytes.
     package var limit: Int { didSet { self.dropOverflow() } }
-    /// Oldest first.
+    /// The span batches awaiting export, oldest first.
     private var batches: [SpanBatch] = []
     private var queuedBytes = 0
     /// The number of consecutive failed exports.

@@ -138,7 +138,7 @@ package struct SpanBatch: Sendable, Equatable {
 }
 
 extension [UInt8] {
-    /// Appends half of a trace's id, or a span's.
+    /// Appends a span ID, or one 64-bit half of a trace ID.
     fileprivate mutating func append(identifier: UInt64) {
         Swift.withUnsafeBytes(of: identifier.bigEndian) { self.append(contentsOf: $0) }
     }

@@ -18,7 +18,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     private static let sampled: UInt8 = 1
     private static let knownFlags: UInt8 = 3
 
-    /// A span of a trace; an id that is zero becomes 1.
+    /// Creates a trace context, replacing a zero ID, which is invalid, with 1.
     init(trace: TraceID, span: UInt64, flags: UInt8) {
         self.trace = trace.high | trace.low == 0 ? TraceID(high: 0, low: 1) : trace
         self.span = max(1, span)
@@ -28,7 +28,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     /// Whether the sampled flag is set.
     package var isSampled: Bool { self.flags & Self.sampled != 0 }
 
-    /// Another span of the same trace.
+    /// Returns the context of a child span in the same trace.
     func child(span: UInt64, isSampled: Bool) -> Self {
         let others = self.flags & ~Self.sampled
         return Self(trace: self.trace, span: span, flags: isSampled ? others | Self.sampled : others)
@@ -91,7 +91,7 @@ enum Hexadecimal {
         return number
     }
 
-    /// Writes a number's last digits.
+    /// Writes the lowest `digits` hexadecimal digits of a number into a buffer.
     static func write(_ number: UInt64, digits: Int, to text: UnsafeMutableRawBufferPointer, at start: Int) {
         var rest = number
         for index in (start..<start + digits).reversed() {

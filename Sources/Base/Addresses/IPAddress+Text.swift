@@ -50,7 +50,8 @@ extension IPAddress {
         [self.high, self.low].flatMap { half in (0..<4).map { UInt16(truncatingIfNeeded: half >> (48 - 16 * $0)) } }
     }
 
-    /// RFC 5952, section 4.2: the longest run of two or more zero groups, the first of equals, becomes `::`.
+    /// Formats an IPv6 address, replacing the first longest run of two or more zero groups with `::` (RFC 5952 section
+    /// 4.2).
     private static func formatIPv6(_ groups: [UInt16]) -> String {
         var best = 0..<0
         var start = 0

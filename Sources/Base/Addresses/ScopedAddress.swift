@@ -26,13 +26,13 @@ package struct ScopedAddress: Hashable, Sendable, CustomStringConvertible {
         self = address
     }
 
-    /// An address such as `10.0.0.7`.
+    /// Parses an IPv4 address such as `10.0.0.7`.
     package init?(v4 text: some StringProtocol) {
         guard !text.utf8.contains(UInt8(ascii: ":")), let address = IPAddress(text) else { return nil }
         self.init(address, isIPv6: false)
     }
 
-    /// An address such as `fd00::7` or `fe80::7%eth0`.
+    /// Parses an IPv6 address with an optional zone, such as `fd00::7` or `fe80::7%eth0`.
     package init?(v6 text: some StringProtocol) {
         let parts = text.split(separator: "%", maxSplits: 1, omittingEmptySubsequences: false)
         guard let first = parts.first, first.utf8.contains(UInt8(ascii: ":")), let address = IPAddress(first) else {

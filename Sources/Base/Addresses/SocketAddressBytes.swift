@@ -86,7 +86,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
 
 /// Resolves host names with the blocking getaddrinfo(3).
 package enum HostLookup {
-    /// Why a host has no address.
+    /// A failed host name lookup.
     package struct Failure: Error, Equatable {
         package var text: String
 

@@ -7,7 +7,7 @@ package enum FileReadError: Error, Equatable, Sendable {
     case directory
     /// The path is a pipe, device or socket, but a regular file is required.
     case notRegularFile
-    /// It is a pipe that no process writes to.
+    /// The path is a pipe that no process has opened for writing.
     case pipeWithoutWriter
 
     package var isMissing: Bool { self == .system(ENOENT) }

@@ -24,7 +24,7 @@ package struct FileStamp: Equatable, Sendable {
         self.isWorldReadable = status.st_mode & S_IROTH != 0
     }
 
-    /// Whether it was written within the last second, so that the writer may not have finished.
+    /// Whether the file was modified within the last second, so that its writer may not have finished.
     package var isRecentlyModified: Bool {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)

@@ -17,7 +17,7 @@ package struct PrivateDirectory: ~Copyable {
         _ = Self.remove(path)
     }
 
-    /// Removes a directory with the files in it; false when it is still there.
+    /// Removes a directory and its files; returns false if the directory still exists.
     package static func remove(_ path: String) -> Bool {
         if let directory = opendir(path) {
             var names: [String] = []

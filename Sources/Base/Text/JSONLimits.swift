@@ -11,7 +11,8 @@ package enum JSONLimits {
         var (isInString, isEscaped) = (false, false)
         for byte in document {
             switch byte {
-            // Only UTF-16 and UTF-32 contain this byte. Decoders accept them, but this scan would misread their strings.
+            // A NUL byte indicates UTF-16 or UTF-32. JSON decoders accept those, but this scan would misread their
+            // strings.
             case 0: return false
             case _ where isEscaped: isEscaped = false
             case UInt8(ascii: "\""): isInString.toggle()

@@ -1,6 +1,6 @@
 import Glibc
 
-/// The time of day in the forms that messages and log lines need, formatted at most once a second.
+/// Caches the current time as HTTP date and log timestamp strings, reformatting at most once a second.
 package struct WallClock {
     private var second: time_t = -1
     /// The HTTP date format: `Mon, 23 Nov 2026 06:00:00 GMT` (RFC 9110 section 5.6.7).

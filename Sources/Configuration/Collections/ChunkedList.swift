@@ -66,7 +66,7 @@ package struct ListPatch<Element: Sendable>: Sendable {
         (self.count, changes) = (count, zip(indices, elements).map { ($0, $1) })
     }
 
-    /// Replaces a list as a whole.
+    /// Creates a patch that replaces every element of a list.
     package init(all elements: [Element]) {
         self.init(count: elements.count, indices: Array(elements.indices), elements: elements)
     }

@@ -3,7 +3,7 @@
 /// Thousands of generated routes and pools with equal settings then share one allocation and compare by pointer.
 @usableFromInline
 package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked Sendable {
-    /// Changed in place only while nothing else refers to it.
+    /// The heap storage, which is mutated in place only while uniquely referenced.
     @usableFromInline
     final class Box {
         @usableFromInline

@@ -16,7 +16,7 @@ package indirect enum ConditionExpression: Hashable {
     package struct ListenerInfo: Hashable {
         /// Whether the listener uses TLS.
         package var isSecure: Bool
-        /// Nil for a Unix socket.
+        /// The listener's port; nil for a Unix socket.
         package var port: Int?
 
         package init(isSecure: Bool = false, port: Int? = nil) {

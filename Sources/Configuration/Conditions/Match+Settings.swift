@@ -22,7 +22,7 @@ extension Match {
         return settings
     }
 
-    /// A list, or its only element; nil for an empty one.
+    /// Returns a scalar for one value, a list for several, and nil for none.
     private static func scalarOrList(of values: [String]) -> Setting? {
         guard values.count != 1 else { return .text(values[0]) }
         return values.isEmpty ? nil : .list(values.map { .text($0) })

@@ -3,7 +3,7 @@ package struct Match: Equatable {
     /// Host names, which may begin with `*.`; empty for every host.
     package var hosts: [String] = []
     package var path: Path
-    /// Empty for every method.
+    /// The HTTP methods to match; empty matches every method.
     package var methods: [String] = []
     /// Conditions on headers, cookies and query parameters.
     package var values: [Value] = []
@@ -28,7 +28,7 @@ package struct Match: Equatable {
     package struct Value: Equatable {
         /// The enclosing key in `match`: `headers`, `cookies`, `query` or `maps`.
         package var key: String
-        /// Lowercase for headers.
+        /// The name of the header (lowercase), cookie, query parameter or map.
         package var name: String
         package var test: Test
     }

@@ -102,7 +102,7 @@ package struct Condition: Hashable {
     }
 
     package var subject: Subject
-    /// One of these must match; for the client they are networks.
+    /// The alternative patterns, one of which must match; CIDR ranges if the subject is the client address.
     package var patterns: [Pattern]
     /// If true, none of the patterns may match.
     package var isNegated: Bool

@@ -6,7 +6,7 @@ package struct ConfigurationFragment: Sendable, Equatable {
     package var creationTime: Int
     private var sections: Sections
     package var source = FragmentSource.docker
-    /// The suffix of the pool names; nil uses the last word of the origin.
+    /// Overrides the suffix appended to this fragment's pool names; nil uses the last word of ``origin``.
     package var explicitPoolNameSuffix: String?
     /// The backend list that the source supplies for each pool without `backends`, by pool name.
     package var backendLists: [String: String] = [:]
@@ -32,7 +32,7 @@ package struct ConfigurationFragment: Sendable, Equatable {
     /// The body of the 503 response from routes whose rules cannot be applied.
     package static let blockedRouteBody = "The configuration of this site has an error.\n"
 
-    /// As in the file: `pools` by name, and `listeners` by name with `routes`.
+    /// The fragment's `pools` and `listeners` sections, structured as in the configuration file.
     private enum Sections: Equatable {
         case tree(ConfigurationTree)
         /// A compact form for sources that have thousands of fragments.
@@ -58,7 +58,7 @@ package struct ConfigurationFragment: Sendable, Equatable {
 
     package var age: FragmentAge { FragmentAge(creationTime: creationTime, origin: origin) }
 
-    /// The suffix of the pool names.
+    /// The suffix appended to this fragment's pool names after `@`.
     var poolNameSuffix: String {
         explicitPoolNameSuffix
             ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
@@ -75,7 +75,7 @@ package struct FragmentAge: Comparable, Sendable {
     }
 }
 
-/// Fragments by origin.
+/// Configuration fragments, keyed by the name of their source object.
 package typealias FragmentTable = ShardedTable<ConfigurationFragment>
 
 extension FragmentTable {
@@ -95,7 +95,7 @@ package struct SourceState: Sendable, Equatable {
     package var fragments: FragmentTable
     /// Errors and warnings about input that the source ignored.
     package var diagnostics: [FragmentError]
-    /// Why the source cannot report changes; nil while it can.
+    /// The error that prevents watching Docker or Kubernetes for changes; nil while the watch works.
     package var watchError: String?
 
     package init(fragments: [ConfigurationFragment] = [], diagnostics: [FragmentError] = [], watchError: String? = nil)
@@ -110,7 +110,7 @@ package struct SuppliedCertificate: Sendable, Hashable {
     package var name: String
     /// PEM: the leaf certificate, then its intermediates.
     package var chain: [UInt8]
-    /// PEM; never logged.
+    /// The private key in PEM format; never logged.
     package var key: [UInt8]
     /// The SNI names to serve the certificate for, regardless of its SANs, so that it cannot capture other hosts.
     ///

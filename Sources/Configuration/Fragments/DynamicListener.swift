@@ -1,6 +1,6 @@
 /// A listener opened by a dynamic source, with the settings of a static listener.
 package struct DynamicListener: Sendable, Equatable {
-    /// Contains an `@`, unlike the names of static listeners.
+    /// The listener name, which contains an `@`, unlike the names of static listeners.
     package var name: String
     /// The static listener that provides all settings except routes, certificates and HTTP/3.
     package var template: String
@@ -12,7 +12,7 @@ package struct DynamicListener: Sendable, Equatable {
         (self.name, self.template, self.port, self.certificates) = (name, template, port, certificates)
     }
 
-    /// The listener without routes.
+    /// Creates the listener from its template, without any routes.
     func makeListener(like template: Listener) -> Listener {
         var listener = template
         (listener.name, listener.routes, listener.dynamicRoutes, listener.socket) = (name, [], [], nil)

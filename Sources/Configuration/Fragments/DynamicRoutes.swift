@@ -22,10 +22,11 @@ struct DynamicRoutes {
     private var staleBuckets: Set<Int> = []
     /// The number of fragments that request a certificate, by host.
     private var certificateRequests = ShardedTable<Int>()
-    /// The hosts whose count changed since the last update, and whether each was requested then.
+    /// For each host whose certificate request count changed since the last update, whether it needed a certificate
+    /// before.
     private var previouslyRequested: [String: Bool] = [:]
     private var dynamicRouteCount = 0
-    /// How many routes may be added.
+    /// The maximum number of dynamic routes that this listener can hold.
     private let capacity: Int
 
     /// `listener` is a static listener or the initial state of a ``DynamicListener``.
@@ -36,7 +37,8 @@ struct DynamicRoutes {
         ordersCertificates = listener.tls?.ordersForRouteHosts == true
         let first = listener.leadingRoutes
         if var route = listener.routes.dropFirst(first.count).first {
-            // Count the route under a fixed name: dynamic routes shift its index, differently on each node.
+            // Give the catch-all route's limits a fixed scope name, because dynamic routes shift its index differently
+            // on each node.
             route.limitScope = "\(first.count)"
             catchAll = [RouteGroup(bucket: RouteGroup.wildcardBucket, routes: [route])]
         }
@@ -129,7 +131,8 @@ struct DynamicRoutes {
         return differ
     }
 
-    /// For `owners`, see ``RouteBucket/update(_:)``.
+    /// Builds a route group from a bucket's entries; `owners` maps each host and path hash to the oldest fragment that
+    /// claims it.
     private func makeGroup(
         of entries: [RouteBucket.Entry],
         in bucket: Int,

@@ -1,6 +1,6 @@
 /// The pools and routes of one fragment, validated by the same rules as the file.
 struct FragmentContent: Sendable {
-    /// Named `POOL@SCOPE`; empty if the fragment has errors.
+    /// The fragment's pools, named `POOL@SUFFIX`; empty if the fragment has errors.
     var pools: [Pool] = []
     /// The routes with their listeners' names; the fragment's own pools are numbered from ``firstPoolIndex``.
     var routes: [(listener: String, route: Route)] = []

@@ -19,7 +19,7 @@ package struct FragmentError: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// An error with the age of its object, which determines the listing order.
+/// A fragment error with the creation time of its source object, which determines the listing order.
 struct SortableFragmentError: Equatable {
     var age: FragmentAge
     var diagnostic: FragmentError

@@ -12,8 +12,8 @@ package struct FragmentMerger {
     private var recentPools = RecentValueInterner<Pool.Options>()
     private let host: String?
 
-    /// `host` prefixes containers' backend names across the cluster, since other hosts' engines assign the same
-    /// addresses.
+    /// Creates a merger; `host` prefixes container backend names, since Docker engines on different hosts assign the
+    /// same addresses.
     package init(host: String? = nil) { self.host = host }
 
     /// Merges all fragments into the static configuration.
@@ -111,7 +111,7 @@ final class ParsedFragment: Equatable, Sendable {
                 Route.WeightedTarget(pool: $0.pool.map(index), status: $0.status, weight: $0.weight)
             }
             changed.target = .split(renumbered, key: key)
-        // A map target refers only to static pools.
+        // A pool selected through a map is always static, so its index does not change.
         case .named, .redirect, .respond: break
         }
         if let mirror = route.mirror { changed.mirror?.pool = index(mirror.pool) }

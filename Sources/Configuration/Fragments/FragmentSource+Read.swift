@@ -14,7 +14,7 @@ extension FragmentSource {
         for source in allCases {
             guard let list = file.field(source.rawValue)?.entry("listener")?.value else { continue }
             let names = if case .list(let elements) = list { elements.map(\.value.scalar) } else { [list.scalar] }
-            // An unknown name, which is reported later, could mean any listener.
+            // An unknown listener name is reported later; until then, assume that the source uses every listener.
             let meant = names.contains { $0.map(all.contains) != true } ? all : names.compactMap(\.self)
             for name in meant { open[name, default: []].insert(source) }
         }

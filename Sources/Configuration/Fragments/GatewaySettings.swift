@@ -14,7 +14,7 @@ package struct GatewaySettings: Sendable, Equatable {
     private static let portCount = 1_000
     private static let annotationLimit = 64
 
-    /// `taken` lists the addresses that the node already listens on.
+    /// Parses `kubernetes.gateways`; `taken` lists the addresses that the node already listens on.
     static func read(_ field: ConfigurationValue, beside taken: [Endpoint]) -> Self? {
         guard let section = Section(field, keys: ["service", "annotations", "controller", "first_port"]) else {
             return nil

@@ -9,7 +9,7 @@ package struct KubernetesSource: Sendable, Equatable {
     package var listeners: [String]
     /// The server's URL without a path; nil, the default, for the one that a pod's environment names.
     package var server: String?
-    /// Read for each request, since tokens are renewed.
+    /// The bearer token file, reread for each API request because Kubernetes rotates the token.
     package var tokenFile = serviceAccountDirectory + "/token"
     /// The PEM file of CAs that verify the API server's certificate.
     package var caFile = serviceAccountDirectory + "/ca.crt"
@@ -31,9 +31,9 @@ package struct KubernetesSource: Sendable, Equatable {
     package var defaultCertificate: String?
     /// `NAMESPACE/NAME` of the Service whose addresses are written to the status of Ingresses.
     package var publishedService: String?
-    /// Addresses or host names to write to the Ingress status instead.
+    /// Fixed addresses or host names to write to the Ingress status, as an alternative to ``publishedService``.
     package var publishedAddresses: [String] = []
-    /// Nil, the default, disables Gateway API.
+    /// Gateway API settings; nil, the default, disables Gateway API support.
     package var gateways: GatewaySettings?
 
     package init(listeners: [String]) { self.listeners = listeners }
@@ -52,7 +52,7 @@ package struct KubernetesSource: Sendable, Equatable {
 extension KubernetesSource {
     private static let listLimit = 256
 
-    /// `listeners` are the static listeners; `others` are the node's other listening addresses.
+    /// Parses the `kubernetes` section, given the static listeners and the node's other listening addresses.
     static func read(_ field: ConfigurationValue, among listeners: [Listener], beside others: [Endpoint?]) -> Self? {
         let keys = [
             "listener", "server", "token_file", "ca", "class", "controller", "without_class", "namespace_selector",

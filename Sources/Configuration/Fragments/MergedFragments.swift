@@ -10,7 +10,7 @@ struct MergedFragments {
     private(set) var configuration: Configuration
     private(set) var diagnostics: [FragmentError] = []
     private var routesByListenerIndex: [Int: DynamicRoutes] = [:]
-    /// Keyed by pool name.
+    /// Each pool's index in the merged configuration, keyed by pool name.
     private var poolIndices = ShardedTable<Int>()
     /// The fragments with diagnostics and those with certificates, keyed by origin.
     private var fragmentsWithDiagnostics = ShardedTable<ParsedFragment>()
@@ -65,7 +65,7 @@ struct MergedFragments {
         fragments.sorted { $0.fragment.age < $1.fragment.age }
     }
 
-    /// Both lists are sorted oldest first.
+    /// Removes the old fragments and adds the new ones; both lists must be sorted oldest first.
     private mutating func replace(
         _ removed: [ParsedFragment],
         by inserted: [ParsedFragment],

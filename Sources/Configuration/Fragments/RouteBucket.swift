@@ -7,7 +7,7 @@ struct RouteBucket {
     /// One host of a fragment's route.
     struct Entry: Comparable {
         let parsed: ParsedFragment
-        /// The hash of its ``RouteClaim``.
+        /// The hash of the entry's host and path (its ``RouteClaim``).
         let claimHash: Int
         let rank: RouteRank
         /// The route's index in the fragment; `hostIndex` is the host's index in the route.
@@ -25,9 +25,9 @@ struct RouteBucket {
     }
 
     private struct List {
-        /// Never empty.
+        /// The route entries in matching order; never empty.
         var entries: [Entry]
-        /// Nil if the group must be rebuilt.
+        /// The cached route group for these entries; nil if it must be rebuilt.
         var group: RouteGroup?
     }
 
@@ -79,7 +79,7 @@ struct RouteBucket {
         let outdated = lists.indices.filter { lists[$0].group == nil }
         var open = Set(outdated.flatMap { lists[$0].entries.map(\.claimHash) })
         var owners: [Int: ParsedFragment] = [:]
-        // Entries with one claim have one rank, so the oldest comes first.
+        // Entries with the same host and path have equal rank, so the oldest fragment's entry comes first.
         for list in lists where !open.isEmpty {
             for entry in list.entries where open.remove(entry.claimHash) != nil {
                 owners[entry.claimHash] = entry.parsed
@@ -92,7 +92,7 @@ struct RouteBucket {
     /// The index of the list that an entry belongs in.
     private func listIndex(of entry: Entry) -> Int { max(0, lists.partitionPoint { entry < $0.entries[0] } - 1) }
 
-    /// Invalidates groups with the same claim, whose owner may change.
+    /// Invalidates the groups that contain the entry's host and path, since another fragment may now own them.
     private mutating func invalidateConflicting(of entry: Entry) {
         for index in lists.indices
         where lists[index].group != nil && lists[index].entries.contains(where: { $0.claimHash == entry.claimHash }) {

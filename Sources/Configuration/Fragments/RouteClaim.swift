@@ -1,10 +1,10 @@
-/// A host and path that one object owns exclusively.
+/// A host and path that only one container or Ingress may serve.
 struct RouteClaim: Hashable {
-    /// nil for every host.
+    /// The claimed host; nil claims every host.
     var host: Route.Host?
     /// The regex that the Host header must match, if any.
     var regex: String?
-    /// nil for all paths.
+    /// The claimed path; nil claims all paths.
     var path: Route.Path?
 
     /// Returns one claim per host of a route; see ``ConfigurationFragment/originalPaths``.
@@ -16,7 +16,7 @@ struct RouteClaim: Hashable {
         }
     }
 
-    /// A description for messages.
+    /// The host and path as shown in error messages.
     var text: String {
         let host =
             switch self.host {
@@ -36,12 +36,12 @@ struct RouteClaim: Hashable {
 struct RouteRank: Comparable {
     /// 0 for an exact host, then wildcards by length, then regexes, then no host.
     private var host: Int32
-    /// Lower for longer paths.
+    /// The rank of the route's path; longer paths have lower values and are tried first.
     private var path: Int32
     /// Lower for more method, header and query conditions; 0 on static listeners.
     private var conditionRank: Int32 = 0
 
-    /// The rank on a static listener.
+    /// Ranks a route on a static listener by host specificity, then by path length.
     init(_ claim: RouteClaim) {
         host =
             switch claim.host {

@@ -36,7 +36,7 @@ package final class RouteGroup: Equatable, Sendable {
         return Int(hash >> 16) % wildcardBucket
     }
 
-    /// A nil `host` means any host.
+    /// Returns the bucket index for a route's host; nil means that the route matches any host.
     static func bucket(of host: Route.Host?) -> Int {
         guard case .exact(var name)? = host else { return wildcardBucket }
         return name.withUTF8 { bucket(ofHost: UnsafeRawBufferPointer($0)) }
@@ -55,7 +55,7 @@ extension Listener {
 }
 
 extension Route {
-    /// Whether its target is looked up in a map, so that it may match nothing.
+    /// Whether the route's pool is looked up in a map, so that the route may not match.
     var hasMappedTarget: Bool { if case .named = target { true } else { false } }
 
     /// Whether the route matches every request that reaches it.

@@ -36,7 +36,7 @@ package struct SharedFragment: Sendable {
     package var localPaths: [String: String]
     /// The files that each `include` pattern matched.
     package var includeMatches: [String: [String]]
-    /// See ``Configuration/Rollouts/directory``.
+    /// The only local directory whose files the shared configuration may reference.
     package var directory: String
 
     package init(name: String, localPaths: [String: String], includeMatches: [String: [String]], directory: String) {

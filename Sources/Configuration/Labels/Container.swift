@@ -12,7 +12,7 @@ package struct Container: Sendable, Equatable {
         }
     }
 
-    /// Such as `shop-web-1`.
+    /// The container name, such as `shop-web-1`.
     package var name: String
     package var labels: [String: String]
     package var networks: [Network]
@@ -52,6 +52,6 @@ extension Container {
     /// Whether `docker compose run` created the container; it then has its service's labels but serves no traffic.
     var isOneOff: Bool { labels["com.docker.compose.oneoff"]?.lowercased() == "true" }
 
-    /// The name used in messages.
+    /// The container's display name in error messages.
     var origin: String { "container \(name)" }
 }

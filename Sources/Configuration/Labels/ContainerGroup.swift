@@ -1,6 +1,6 @@
 /// Replicas of one service, which become backends of the same pools.
 struct ContainerGroup {
-    /// The oldest first; never empty.
+    /// The group's containers, oldest first; never empty.
     let containers: [Container]
 
     /// The container whose labels apply; labels may differ during a redeployment.

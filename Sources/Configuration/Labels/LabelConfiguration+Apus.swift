@@ -20,7 +20,7 @@ extension LabelConfiguration {
             case ("routes", 3...): set(words[2...], of: words[1], to: value, by: label)
             case ("pool", 2...): setPool(words[1...], of: "", to: value, by: label)
             case ("pools", 3...): setPool(words[2...], of: words[1], to: value, by: label)
-            // These are read per container.
+            // The backend, network and listener labels are parsed separately.
             case ("backend", 2), ("network", 1), ("listener", 1): break
             case _ where label.lowercased() == "apus.enable": break
             default:

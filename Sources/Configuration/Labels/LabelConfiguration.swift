@@ -33,7 +33,7 @@ struct LabelConfiguration {
 struct LabelRoute {
     /// The name used in labels; empty for the default route.
     var name = ""
-    /// The same keys as an entry of `routes`.
+    /// The route's settings, with the same keys as an entry of `routes` in the configuration file.
     var keys = LabelSettings()
     /// The listeners that get the route; empty for the default listener.
     var listeners: [String] = []
@@ -76,9 +76,9 @@ struct LabelRoute {
 }
 
 struct LabelPool {
-    /// The name used in labels.
+    /// The pool name as written in labels; empty for the default pool.
     var name: String
-    /// The same keys as an entry of `pools`, except for `backends`.
+    /// The pool's settings, with the same keys as an entry of `pools`, except for `backends`.
     var keys = LabelSettings()
     /// The container port; nil uses the exposed port.
     var port: Int?

@@ -216,7 +216,7 @@ struct LabelFragmentBuilder {
 
     /// Handles dropped keys, and returns false if the remaining settings are unusable.
     private mutating func isUsable(_ missing: [[String]], among keys: [String]) -> Bool {
-        // A misplaced key might restrict access.
+        // A dropped key that belongs to another section might have been an access restriction, so fail closed.
         if missing.contains(where: { $0.first.map { !keys.contains($0) } ?? false }) { site.blockAllRoutes() }
         guard missing.contains([]) else { return true }
         isFullyServed = false

@@ -1,7 +1,7 @@
 /// Route or pool settings that remember which label set each key.
 struct LabelSettings {
     private(set) var settings = Settings()
-    /// The labels in their order, each with the path of a key.
+    /// Each label's name and the configuration key path that it set, in insertion order.
     private var labels: [(path: [String], name: String)] = []
 
     /// Sets a key; `label` is empty if the value comes from no label.
@@ -30,7 +30,7 @@ struct LabelSettings {
     /// The settings as a YAML tree, in which a value's line number is the number of its label.
     var tree: ConfigurationTree { ConfigurationTree(.mapping(settings), locating: location) }
 
-    /// The first label; nil without any.
+    /// The name of the first label that set a value; nil if no label did.
     var firstLabel: String? { labels.first { !$0.name.isEmpty }?.name }
 
     /// The label for a location in ``tree``; nil if no label set that value.

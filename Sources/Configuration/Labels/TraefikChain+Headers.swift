@@ -22,7 +22,7 @@ extension TraefikChain {
         "addvaryheader", "forcestsheader", "isdevelopment", "stsincludesubdomains", "stspreload",
     ]
 
-    /// Applies the middleware `headers`.
+    /// Applies Traefik's `headers` middleware.
     mutating func applyHeaders(_ options: [Option], _ site: inout LabelConfiguration) {
         for option in options {
             let key = option.subkey

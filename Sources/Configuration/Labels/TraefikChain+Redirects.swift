@@ -47,7 +47,7 @@ extension TraefikChain {
 
 /// A `redirectregex` pattern and replacement in one of the common forms.
 private struct RegexRedirect {
-    /// The host to match; nil for the one that begins with `www.`.
+    /// The host that the redirect applies to; nil means the host that begins with `www.`.
     var host: String?
     var scheme: String
     /// The new host; empty to strip `www.`.
@@ -55,7 +55,7 @@ private struct RegexRedirect {
     /// The prefix added to the path.
     var path: String
 
-    /// Nil for any other form.
+    /// Parses a `redirectregex` pattern and replacement; nil if they are not in a supported form.
     init?(_ regex: String, _ replacement: String) {
         guard regex.utf8.count <= 512,
             let old = regex.wholeMatch(

@@ -34,7 +34,7 @@ struct TraefikChain {
         return name.hasSuffix("@docker") ? String(name.dropLast("@docker".count)) : name
     }
 
-    /// Applies the middlewares of a list.
+    /// Applies each middleware in a comma-separated list to the route.
     mutating func apply(
         _ names: String,
         by label: String,
@@ -73,7 +73,7 @@ struct TraefikChain {
 
     private mutating func apply(_ kind: String, _ options: [Option], _ site: inout LabelConfiguration) {
         if ["basicauth", "forwardauth"].contains(kind), let option = options.first {
-            // Traefik requires a client to pass both, and a route has only one.
+            // Traefik can chain authentication middlewares, but an Apus route supports only one method.
             guard authenticationLabel == nil || authenticationLabel == option.label else {
                 return reject(option, &site, "use one authentication middleware per router")
             }

@@ -7,7 +7,7 @@ struct TraefikLabels {
         var key: String
         var value: String
 
-        /// The first component of the key.
+        /// The first dot-separated component of the option's key, such as `tls`.
         var kind: Substring { key.prefix { $0 != "." } }
         var subkey: String { String(key.dropFirst(kind.count + 1)) }
         var isTrue: Bool { value.lowercased() == "true" }

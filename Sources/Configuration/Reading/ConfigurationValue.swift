@@ -52,10 +52,10 @@ struct ConfigurationValue {
     /// Whether the value is a keyword such as `auto`, ignoring case.
     func isKeyword(_ word: String) -> Bool { value.scalar?.lowercased() == word }
 
-    /// Whether the value switches something off.
+    /// Whether the value is `off`, `false` or another YAML spelling of false.
     var isOff: Bool { value.boolValue == false }
 
-    /// A name that satisfies ``NameSyntax/isName(_:)``.
+    /// Parses the value as an identifier, such as a pool name; see ``NameSyntax/isValidName(_:)``.
     func name() -> String? {
         guard let name = text(expecting: "a name") else { return nil }
         guard NameSyntax.isName(name) else {
@@ -85,7 +85,7 @@ struct ConfigurationValue {
         return nil
     }
 
-    /// `true` or `false`, or another word for one of them.
+    /// Parses `true`, `false` or a YAML synonym such as `on` or `off`.
     func boolean() -> Bool? {
         if let truth = value.boolValue { return truth }
         failExpecting("true or false")
@@ -118,7 +118,7 @@ struct ConfigurationValue {
         return size
     }
 
-    /// One of the given keywords, ignoring case.
+    /// Parses the value as one of the given keywords, ignoring case.
     func choice(of names: [String]) -> String? {
         guard let text = value.scalar else {
             failExpecting(DiagnosticText.joinedWithOr(names))

@@ -29,12 +29,13 @@ enum DiagnosticText {
         return "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
     }
 
-    /// The path of a key below `path`.
+    /// Appends a key to a dotted configuration path.
     static func path(_ path: String, key: String) -> String {
         path.isEmpty ? sanitized(key) : path + "." + sanitized(key)
     }
 
-    /// `["a", "b"]` for a text in which commas, semicolons or spaces separate several values; nil for one value.
+    /// Suggests YAML list syntax (`["a", "b"]`) for values separated by commas, semicolons or spaces; nil for one
+    /// value.
     static func suggestedList(in text: String) -> String? {
         let parts = text.split { $0 == "," || $0 == ";" || $0.isWhitespace }
         return parts.count > 1 ? "[\(parts.prefix(3).map { self.quoted(String($0)) }.joined(separator: ", "))]" : nil

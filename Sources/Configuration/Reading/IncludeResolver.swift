@@ -24,13 +24,13 @@ struct IncludeResolver {
     private var sectionIndices: [String: Int] = [:]
     private var entryLocations: [String: SourceLocation] = [:]
 
-    /// A file that is to be read, and the value that names it.
+    /// An included file that has not been read yet, with the `include` entry that references it.
     private struct PendingFile {
         var path: String
         var field: ConfigurationValue
     }
 
-    /// `report` receives the errors and must already have the main file.
+    /// Creates a resolver that adds errors to `report`, in which the main file must already be registered.
     init(report: ValidationReport, environment: any ConfigurationEnvironment) {
         self.report = report
         self.environment = environment

@@ -1,6 +1,6 @@
 /// Maps other proxies' configuration keys to Apus keys, for hints.
 enum KeySynonyms {
-    /// The candidates for each foreign key; the first one valid in the section is used.
+    /// Candidate Apus keys for each key of another proxy; the first one valid in the section is suggested.
     private static let names: [String: [String]] = [
         "auth_basic": ["basic_auth"], "auth_request": ["forward_auth"],
         "backend": ["pool", "backends", "pools"], "backends": ["pools"], "balance": ["algorithm"],

@@ -24,7 +24,7 @@ enum NameSuggestion {
         return best?.name
     }
 
-    /// Insertions, deletions, substitutions and swaps of neighbours (optimal string alignment); nil above the limit.
+    /// Returns the edit distance (optimal string alignment) between two names; nil if it exceeds `limit`.
     static func distance(_ one: [UInt8], _ other: [UInt8], limit: Int) -> Int? {
         var beforeLast: [Int] = []
         var last = Array(0...other.count)

@@ -1,4 +1,4 @@
-/// A mapping with known keys.
+/// A YAML mapping in the configuration, validated against its list of allowed keys.
 struct Section {
     let field: ConfigurationValue
     /// The legacy name under which a key is written, by its current name.
@@ -38,7 +38,7 @@ struct Section {
             let path = DiagnosticText.path(field.path, key: entry.key)
             field.report.add(message, path: path, at: entry.keyLocation)
         }
-        // Below a forbidden key, the error for that key is enough.
+        // If the parent key is forbidden and already reported, do not report its nested keys too.
         if field.report.isFragment || field.report.shared != nil, field.isKeyAllowed {
             for key in keys { self.field(key)?.requireAllowedKey() }
         }

@@ -3,13 +3,13 @@ final class ValidationReport {
     /// The maximum number of "did you mean" hints, since each one compares all names.
     static let hintLimit = 20
 
-    /// A file that was read.
+    /// A configuration file that errors can refer to.
     private struct Source {
         var name: String
         var text: String
     }
 
-    /// The instances that share this host.
+    /// Information about the host and its Apus instances.
     let host: HostInfo
     /// Whether the input is a fragment, which may not reference the host's resources.
     var isFragment: Bool { allowedKeys != nil }
@@ -17,7 +17,7 @@ final class ValidationReport {
     let allowedKeys: Set<String>?
     /// The files that were read, indexed by ``SourceLocation/fileIndex``.
     private var sources: [Source]
-    /// In order of discovery.
+    /// The errors, in the order in which they were found.
     private(set) var errors: [ConfigurationError] = []
     private(set) var warnings: [ConfigurationError] = []
     /// Warnings that are reported only if there are no errors.
@@ -32,7 +32,7 @@ final class ValidationReport {
     var mapNames: [String] = []
     /// The dynamic sources that add routes to each listener, by listener name.
     var sourcesByListener: [String: Set<FragmentSource>] = [:]
-    /// The shared fragment, which owns all files from index `firstSource` on.
+    /// The configuration received by rollout; all files from index `firstSource` on belong to it.
     private(set) var shared: (part: SharedFragment, firstSource: Int)?
     private var hintCount = 0
 
@@ -111,7 +111,7 @@ final class ValidationReport {
             field.rejectInFragment()
             return
         }
-        // Not every key parses its path with `absolutePath`.
+        // Enforce the rollout's directory restriction here too, since some settings bypass `absolutePath`.
         if let fragment = field.sharedFragment, let path = file.path, !fragment.localPaths.values.contains(path),
             field.hostPath(path, in: fragment) == nil
         {

@@ -32,8 +32,7 @@ extension Endpoint {
         }
     }
 
-    /// A text that is equal for all spellings of one address; nil for port 0, for which the kernel chooses another port each
-    /// time.
+    /// A canonical string for comparing addresses; nil for port 0, where the kernel assigns a new port on each bind.
     var identity: String? {
         switch self {
         case .ip(_, port: 0): nil

@@ -16,7 +16,7 @@ extension Endpoint {
 }
 
 extension Endpoint.Purpose {
-    /// Whether port 0 means "any", and an unspecified address means "all".
+    /// Whether the address is bound locally, so that port 0 and wildcard addresses are allowed.
     var isBindAddress: Bool { self == .listening || self == .gossip }
 
     /// Whether a host name will be looked up.

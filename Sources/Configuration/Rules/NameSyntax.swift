@@ -1,6 +1,6 @@
 /// Syntax rules for names in the configuration.
 package enum NameSyntax {
-    /// Name of a node, a listener or a pool: short, and without `/`, so that `POOL/BACKEND` is unambiguous.
+    /// Whether a string is a valid node, listener or pool name; `/` is excluded so that `POOL/BACKEND` is unambiguous.
     static func isName(_ text: String) -> Bool {
         guard let first = text.unicodeScalars.first, isAlphanumeric(first), text.utf8.count <= 64 else { return false }
         return text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-".unicodeScalars.contains($0) }
@@ -15,10 +15,10 @@ package enum NameSyntax {
         )
     }
 
-    /// The rule of ``isName(_:)``, for error messages.
+    /// The rule of ``isValidName(_:)``, for error messages.
     static let nameRule = "1 to 64 letters, digits, \".\", \"_\" and \"-\", beginning with a letter or digit"
 
-    /// Name of a backend: may also have the characters of addresses.
+    /// Whether a string is a valid backend name, which may also contain address characters such as `:` and `/`.
     static func isBackendName(_ text: String) -> Bool {
         (1...128).contains(text.utf8.count)
             && text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-:/%[]".unicodeScalars.contains($0) }

@@ -11,9 +11,9 @@ enum Quantity {
         isDigits(text[...]) && (text == "0" || text.first != "0") ? Int(text) : nil
     }
 
-    /// `250ms`, `5s`, `2m`, `1h`; also `1m30s`, `5 s`, `5sec` and `0`.
+    /// Parses a duration such as `250ms`, `2m`, `1m30s`, `5 s`, `5sec` or `0`.
     ///
-    /// Whole numbers with a unit each, the larger units first.
+    /// Each component is an integer with a unit, and larger units come first.
     static func duration(_ text: String) -> Duration? {
         if text == "0" { return .zero }
         var rest = text[...]

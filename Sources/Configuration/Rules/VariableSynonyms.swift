@@ -14,9 +14,9 @@ enum VariableSynonyms {
         "unique-id": "request_id", "ssl_c_s_dn": "certificate_subject",
     ]
 
-    /// Returns the foreign variables in a string, each with its Apus name.
+    /// Finds nginx and HAProxy variables in a string and returns each with its Apus name.
     ///
-    /// `hasGroups` says whether `$1` can be a capture group; otherwise it may be a price.
+    /// `hasGroups` says whether `$1` can be a capture group rather than a dollar amount.
     static func find(in text: String, hasGroups: Bool) -> [(written: String, name: String)] {
         // Return early, since the regexes below are compiled on every call.
         guard text.contains("%[") || text.replacing("${", with: "").contains("$") else { return [] }

@@ -149,7 +149,7 @@ extension Listener.TLS {
         }
     }
 
-    /// Whether a value of `auto` stands for the hosts that routes name.
+    /// Whether `tls.auto` takes the certificate names from the routes' hosts instead of listing them.
     static func usesRouteHosts(_ field: ConfigurationValue) -> Bool {
         field.isKeyword("auto") || field.value.boolValue == true
     }

@@ -12,7 +12,7 @@ struct AccessSettings: Sendable, Equatable {
 
     var isOIDC: Bool { if case .oidc = authentication { true } else { false } }
 
-    /// Reads a section; what it does not set is taken from `outer`.
+    /// Parses the access settings of a listener or route, inheriting unset values from `outer`.
     init(_ section: Section, pools: PoolNames, within outer: AccessSettings = AccessSettings()) {
         self = outer
         let given = Self.authentication.filter { section.field($0) != nil }

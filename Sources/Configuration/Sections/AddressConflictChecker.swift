@@ -16,7 +16,7 @@ struct AddressConflictChecker {
         private let identifier: Identifier
         private let transport: Transport
 
-        /// Nil for a port that the kernel chooses.
+        /// Creates the resource that an endpoint binds; nil for port 0, which cannot conflict.
         init?(_ endpoint: Endpoint, _ transport: Transport) {
             switch endpoint {
             case .ip(_, port: 0): return nil
@@ -34,9 +34,9 @@ struct AddressConflictChecker {
 
     /// The local addresses that a port is bound on.
     enum BindScope: Equatable {
-        /// `[::]`, which takes IPv4 too.
+        /// The dual-stack wildcard address `[::]`, which also accepts IPv4.
         case all
-        /// `0.0.0.0`.
+        /// The IPv4 wildcard address `0.0.0.0`.
         case allIPv4
         case one(ScopedAddress)
 
@@ -64,7 +64,8 @@ struct AddressConflictChecker {
         var scope: BindScope
         /// The configured value; nil for a default address.
         var field: ConfigurationValue?
-        /// Whether it is used only where systemd passes no socket, so that it conflicts only with the very same address.
+        /// Whether the address is bound only if systemd passes no socket; it then conflicts only with an identical
+        /// address.
         var isFallback = false
         /// Whether the owner is a UDP listener; two may share a port, and the kernel prefers the more specific address.
         var isShared = false
@@ -77,7 +78,7 @@ struct AddressConflictChecker {
         }
     }
 
-    /// Default addresses come first, so that a conflict is reported at an address in the file.
+    /// All addresses to bind, with defaults first so that a conflict is reported at an address in the file.
     private var claims: [Claim] = []
 
     init(
@@ -109,7 +110,7 @@ struct AddressConflictChecker {
         self.add(cluster, [.tcp, .udp], of: section.field("cluster"))
     }
 
-    /// Reports every claim that conflicts with an earlier one.
+    /// Reports every listening address or socket that conflicts with an earlier one.
     func check() {
         var taken: [Resource: [Claim]] = [:]
         for claim in self.claims {

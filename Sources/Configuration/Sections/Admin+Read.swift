@@ -7,7 +7,7 @@ struct AdminSection {
 
     /// The listening addresses with their source values; empty with `off`.
     private(set) var addresses: [(endpoint: Endpoint, field: ConfigurationValue)] = []
-    /// The section's other settings.
+    /// The admin API's access control settings.
     private(set) var access = Configuration.AdminAccess()
 
     init(_ field: ConfigurationValue) {

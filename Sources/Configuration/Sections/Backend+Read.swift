@@ -24,7 +24,7 @@ extension BackendListEntry {
         return shared
     }
 
-    /// Parses the keys that can also be set for a whole list.
+    /// Parses the backend settings that can also be set for a whole external list, such as `weight` and `zone`.
     mutating func readCommonKeys(_ section: Section) {
         weight = section.readOptional("weight") { $0.integer(in: 0...256) }
         maxConnections = section.readOptional("max_connections") {
@@ -46,7 +46,7 @@ extension BackendListEntry {
         return name
     }
 
-    /// `true` is the first tier of backups.
+    /// Parses `backup` as a backup level; `true` means level 1.
     private static func readBackup(_ field: ConfigurationValue) -> Int? {
         if let truth = field.value.boolValue { return truth ? 1 : 0 }
         let range = 1...Pool.Backend.maxBackupLevel
@@ -58,7 +58,7 @@ extension BackendListEntry {
 
 extension Pool.Backend {
     static let maxConnectionsRange = 1...1_000_000
-    /// Keys that a single backend and a whole list of them can have.
+    /// The configuration keys valid for both a single backend and an external backend list.
     static let commonKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
 
     var isUnixSocket: Bool { if case .unix = address { true } else { false } }

@@ -51,7 +51,7 @@ extension Pool {
 enum BackendEntry {
     /// A backend given by address or host name.
     case backend(Pool.Backend)
-    /// An external list.
+    /// An external backend list: SRV records, a file or a URL.
     case source(Pool.BackendSource)
 
     /// The keys that reference an external list.
@@ -80,7 +80,7 @@ enum BackendEntry {
         return kind.map { .source(Pool.BackendSource(kind: $0, template: defaults.backend(.template))) }
     }
 
-    /// Whether an element of `backends` names a list.
+    /// Whether an entry of `backends` references an external backend list.
     static func isSource(_ field: ConfigurationValue) -> Bool {
         guard case .mapping(let entries) = field.value else { return false }
         return entries.contains { sourceKeys.contains($0.key) }

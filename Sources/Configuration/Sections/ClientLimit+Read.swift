@@ -11,7 +11,7 @@ extension ClientLimit {
         return limit
     }
 
-    /// Reads the limit of a listener with another protocol, on `connections` or `sessions`.
+    /// Parses the `client_limit` of a TCP or UDP listener; `unit` is `connections` or `sessions`.
     static func read(_ field: ConfigurationValue, of unit: String) -> Self? {
         Section(field, keys: [unit, "except"]).flatMap { read($0, of: unit) }
     }
@@ -28,7 +28,7 @@ extension Listener {
     /// Reads the limits on each client of a listener with `protocol: tcp` or `udp`: on `connections` or `sessions`.
     mutating func readClientLimits(_ section: Section, of unit: String) {
         rateLimit = section.readOptional("rate_limit") { field in
-            // Only the address is known before a client sends anything.
+            // TCP and UDP rate limits can only be keyed by client IP, since they apply before any data is read.
             RateLimit.read(field, of: unit) { $0.choice(of: ["client_ip"]).map { _ in .clientIP } }
         }
         clientLimit = section.readOptional("client_limit") { ClientLimit.read($0, of: unit) }

@@ -3,7 +3,7 @@ import Base
 extension Configuration.Cluster {
     /// The maximum number of seeds; a few are enough to find all members.
     private static let joinLimit = 64
-    /// Shorter intervals waste packets; with longer ones, counts outlive most exchanges.
+    /// The allowed gossip intervals; shorter ones waste packets, and longer ones make in-flight counts stale.
     private static let intervalRange = Duration.milliseconds(20)...Duration.seconds(1)
 
     static func read(_ field: ConfigurationValue) -> Self? {

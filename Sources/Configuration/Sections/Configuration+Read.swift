@@ -131,7 +131,7 @@ extension Configuration {
 }
 
 extension Section {
-    /// Whether rollouts are enabled but no shared fragment is loaded yet.
+    /// Whether rollouts are enabled but the shared configuration has not been loaded yet.
     var awaitsRollout: Bool { field.report.shared == nil && field("rollout")?.isOff == false }
 }
 

@@ -1,6 +1,6 @@
 /// Finds files that one route protects by their path and another route serves under an alias, through `index` or `try`.
 enum FileAliasChecker {
-    /// Warns at each route that serves such a file; `field` is the listener's entry.
+    /// Warns about each route that serves a protected file under an unprotected path; `field` is the listener's entry.
     static func check(_ listener: Listener, _ field: ConfigurationValue) {
         let routes = listener.routes
         guard routes.contains(where: { $0.files != nil }),
@@ -47,7 +47,7 @@ extension Route {
             || match.hosts.contains { other.match.hosts.contains(where: $0.overlaps) }
     }
 
-    /// The path that the route names; for a regex, the top-level index pages that it matches.
+    /// Returns request paths to test: the route's own path or, for a regex, the top-level index pages that it matches.
     fileprivate func samplePaths(index: [String]) -> [String] {
         switch match.path {
         case .exact(let path), .prefix(let path): [path]

@@ -33,7 +33,7 @@ extension Pool.HashKey {
 }
 
 extension RateLimit {
-    /// Warns of a key that clients can leave empty, since requests without a key are not limited.
+    /// Warns if clients can leave the rate limit key empty, since such requests bypass the limit.
     static func checkKey(_ key: Pool.HashKey?, _ field: ConfigurationValue?) {
         guard case .template(let text)? = key, let field else { return }
         let isOptional = Template(text).parts.allSatisfy { part in

@@ -10,7 +10,7 @@ extension HealthCheck {
         return .udp(send: send ?? [], expect: section.readOptional("expect", readBytes) ?? [])
     }
 
-    /// Reports a key that only checks of other types have.
+    /// Reports `send` or `expect` on a health check type that does not support it.
     static func rejectPayloadKey(_ section: Section, key: String, types: String) {
         guard let field = section.field(key) else { return }
         _ = readBytes(field)

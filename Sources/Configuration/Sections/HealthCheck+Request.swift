@@ -35,7 +35,7 @@ extension HealthCheck {
         return method
     }
 
-    /// Text, or a mapping with one of `hex` and `regex`.
+    /// Parses the expected response body: a string, or a mapping with `hex` or `regex`.
     private static func readContent(_ field: ConfigurationValue) -> Content? {
         guard case .mapping(let entries) = field.value else { return readBytes(field).map(Content.bytes) }
         guard let section = Section(field, keys: ["hex", "regex"]) else { return nil }

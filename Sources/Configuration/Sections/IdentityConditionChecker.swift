@@ -6,7 +6,8 @@ struct IdentityConditionChecker {
         self.maps = Dictionary(maps.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
     }
 
-    /// Warns of each condition with the same result for all requests; `field` is the listener's entry.
+    /// Warns about route conditions on identity headers, which give the same result for every request; `field` is the
+    /// listener's entry.
     func check(_ listener: Listener, _ field: ConfigurationValue) {
         let hidden = Set(listener.routes.strippedHeaders)
         guard !hidden.isEmpty, let list = field.entry("routes") else { return }

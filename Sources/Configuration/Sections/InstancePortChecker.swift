@@ -23,7 +23,7 @@ struct InstancePortChecker {
                 )
         }
 
-        /// Nil for the file of a Unix socket, and for a port that the kernel chooses.
+        /// The fixed port number; nil for a Unix socket or port 0.
         var port: Int? { if case .ip(_, let port) = self.endpoint, port > 0 { port } else { nil } }
         var isUnixSocket: Bool { if case .unix = self.endpoint { true } else { false } }
     }
@@ -156,7 +156,7 @@ struct InstancePortChecker {
             )
             return
         }
-        // The address of a listener with a `socket` is for runs without systemd, where there is one instance.
+        // A listener with a `socket` binds its `address` only without systemd, where only one instance runs.
         let key =
             AddressConflictChecker.configuredValue("socket", of: field)
             ?? AddressConflictChecker.configuredValue("address", of: field)

@@ -4,7 +4,7 @@ extension ConfigurationValue {
     /// The maximum number of variables per template, since each may expand to a long request value.
     private static let templateValueLimit = 64
 
-    /// Validates a template whose variables must all be usable in a key.
+    /// Validates a template for a hash, map or rate limit key, rejecting capture groups and `${request_id}`.
     func keyTemplate(_ text: String) -> String? {
         let template = Template(text)
         checkVariables(in: template)

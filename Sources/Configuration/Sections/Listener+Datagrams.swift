@@ -100,7 +100,7 @@ extension Listener.Sessions {
         )
     }
 
-    /// Reports `sessions` of a listener with another protocol.
+    /// Reports an error if a non-UDP listener sets `sessions`.
     static func rejectIfPresent(_ section: Section) {
         guard let field = section.field("sessions") else { return }
         _ = read(field)

@@ -67,7 +67,7 @@ extension StreamRoute {
     /// The maximum number of SNI names or ALPN protocols per route.
     private static let conditionLimit = 256
 
-    /// Reads an element of `routes`, and whether it was meant to match everything.
+    /// Parses a TCP route, and returns whether it is a catch-all.
     static func read(_ field: ConfigurationValue, pools: PoolNames) -> (route: Self, isCatchAll: Bool)? {
         guard let section = Section(field, keys: ["match", "pool"]),
             let pool = section.required("pool", "the route's target")
@@ -88,7 +88,7 @@ extension StreamRoute {
         return (route, entries.isEmpty)
     }
 
-    /// RFC 7301 section 3.1: 1 to 255 bytes.
+    /// Parses an ALPN protocol name of 1 to 255 bytes (RFC 7301 section 3.1).
     static func readProtocol(_ field: ConfigurationValue) -> String? {
         let expected = "a protocol such as h2 or http/1.1"
         guard let text = field.text(expecting: expected) else { return nil }

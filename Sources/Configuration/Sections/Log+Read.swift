@@ -117,7 +117,7 @@ private enum NginxLogVariables {
         "http_referer": "referer", "remote_user": "user",
     ]
 
-    /// Returns the foreign variables in a string, each with its Apus name.
+    /// Finds other proxies' variables in a log format and returns each with its Apus name.
     static func find(in text: String) -> [(written: String, name: String)] {
         let own = text.matches(of: #/\$([a-z0-9_]+)/#).compactMap { match -> (String, String)? in
             names[String(match.output.1)].map { (String(match.output.0), $0) }

@@ -3,7 +3,8 @@ extension Route.OIDC {
         "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "post_logout_url",
     ]
 
-    /// `outer` is the listener's settings; a route without its own client inherits them and may override the rules.
+    /// Parses `openid`; a route without its own OIDC client inherits `outer`, the listener's settings, and may override
+    /// its rules.
     static func read(_ field: ConfigurationValue, within outer: Self?) -> Self? {
         guard let section = Section(field, keys: clientKeys + ["allow", "groups_claim", "claim_headers"]) else {
             return nil
@@ -84,7 +85,7 @@ extension Route.OIDC {
         var hostsOfClients: [Client: Set<Route.Host?>] = [:]
         for route in routes {
             guard let client = route.oidc?.client else { continue }
-            // Nil stands for all hosts.
+            // A nil host means that the route matches every host.
             let hosts: [Route.Host?] = route.match.hosts
             hostsOfClients[client, default: []].formUnion(hosts.isEmpty ? [nil] : hosts)
         }

@@ -31,7 +31,7 @@ extension PassiveHealth {
         return passive
     }
 
-    /// Statuses and ranges of them; none for `off`.
+    /// Parses the statuses and status ranges that count as failures; empty for `off`.
     private static func readStatuses(_ field: ConfigurationValue) -> [ClosedRange<Int>] {
         if field.isOff { return [] }
         return field.list(of: "statuses", limit: 100)

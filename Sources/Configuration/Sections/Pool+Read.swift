@@ -71,7 +71,7 @@ extension Pool {
         )
     }
 
-    /// Reads `protocol` and what depends on it.
+    /// Parses the pool's `protocol` and validates the settings that depend on it.
     private mutating func readProtocol(_ section: Section) {
         let name = section.read("protocol", default: "http1") { $0.choice(of: ["http1", "h2", "auto"]) }
         self.isHTTP2 = name == "h2"
@@ -94,7 +94,7 @@ extension Pool {
         }
     }
 
-    /// A percentage, or `off`.
+    /// Parses `panic_threshold` as a percentage; nil for `off`.
     private static func readPanicThreshold(_ field: ConfigurationValue) -> Int? {
         if field.isOff { return nil }
         guard field.value.scalar.flatMap(Quantity.integer) != nil else {
@@ -106,7 +106,7 @@ extension Pool {
 }
 
 extension Pool.Algorithm {
-    /// Whether `hash_key` has a meaning.
+    /// Whether the algorithm uses the `hash_key` setting.
     fileprivate var hashesKeys: Bool {
         self == .consistentHash || self == .maglev
     }

@@ -31,7 +31,7 @@ struct PoolNames {
         return names.count > Self.maxListedPools ? "\(list), ..." : list
     }
 
-    /// The target for a `pool` that contains variables; nil for a plain name.
+    /// Returns a map-based route target if `pool` contains variables; nil for a literal pool name.
     func mappedTarget(by field: ConfigurationValue) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)

@@ -28,7 +28,8 @@ struct ProxyLoopChecker {
         }
     }
 
-    /// Rejects each backend of a rollout that is an address of the admin API, which the rollout could otherwise publish.
+    /// Rejects rollout backends that point at the admin API, so that a rollout cannot expose the API through a
+    /// listener.
     func rejectRolloutBackends(reaching adminAddresses: [Endpoint]) {
         for pool in pools {
             for (index, backend) in pool.backends.enumerated()
@@ -57,7 +58,7 @@ struct ProxyLoopChecker {
 }
 
 extension Route {
-    /// Indices of the pools that its requests may go to.
+    /// The indices of the pools that this route may proxy to.
     fileprivate var pools: [Int] {
         switch target {
         case .pool(let pool): [pool]

@@ -1,5 +1,5 @@
 extension Pool.RemoteList {
-    /// Keys that only a list at a URL has.
+    /// The configuration keys that apply only to lists fetched from a URL.
     static let keys = ["url", "interval", "timeout", "max_size", "headers", "tls"]
 
     private static let intervalRange = Duration.milliseconds(100)...(.seconds(86_400))

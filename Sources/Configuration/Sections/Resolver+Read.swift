@@ -23,7 +23,7 @@ extension Configuration.ResolverSettings {
         guard let section = Section(field, keys: ["min", "max"]) else { return nil }
         let least = section.readOptional("min") { $0.duration(in: range) }
         let most = section.readOptional("max") { $0.duration(in: range) }
-        // When the file sets only one bound, the default of the other one is adjusted to it.
+        // If only `min` or `max` is set, adjust the other bound's default so that min <= max.
         let defaults = Self().interval
         let lower = least ?? min(defaults.lowerBound, most ?? defaults.lowerBound)
         let upper = most ?? max(defaults.upperBound, lower)
@@ -36,7 +36,7 @@ extension Configuration.ResolverSettings {
 }
 
 extension Configuration.ResolverSettings.Hold {
-    /// Parses `empty` and `failed`, or a single duration for both.
+    /// Parses the DNS hold times: separate `empty` and `failed` durations, or one duration for both.
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         let range = Duration.zero...(.seconds(30 * 86_400))
         var hold = Self()

@@ -36,7 +36,7 @@ extension ResponseSettings.ResponseRule {
         return rule
     }
 
-    /// `404`, or `4xx` for all from 400 to 499.
+    /// Parses a status such as `404`, or a status class such as `4xx`.
     private static func readStatus(_ field: ConfigurationValue) -> ClosedRange<Int>? {
         let text = field.value.scalar?.lowercased() ?? ""
         if let status = Quantity.integer(text), (200...599).contains(status) { return status...status }

@@ -34,7 +34,7 @@ extension ResponseSettings {
 }
 
 extension ResponseSettings.ErrorPage {
-    /// The 200 error statuses, plus `4xx` and `5xx`.
+    /// The maximum number of `error_pages` entries: one per status from 400 to 599, plus `4xx` and `5xx`.
     private static let statusLimit = 202
 
     /// Parses `error_pages`; an exact status takes precedence over a class.

@@ -2,7 +2,7 @@ extension RetrySettings {
     /// The allowed number of attempts per request.
     private static let attemptsRange = 1...5
     private static let statusRange = 400...599
-    /// The keys allowed on a route; the others are pool-only.
+    /// The `retries` keys allowed on a route; all others can be set only on a pool.
     private static let routeKeys = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
 
     /// Reads the `retries` of a pool.

@@ -6,7 +6,7 @@ extension Route {
     /// The keys that define a route's target.
     static let targetKeys = ["pool", "pools", "split_key", "redirect", "respond", "files"]
 
-    /// The key that makes the route respond locally; nil if it proxies to a backend.
+    /// The configuration key, such as `redirect`, that makes the route respond locally; nil if it proxies to a backend.
     var localResponseKey: String? {
         switch target {
         case .pool, .split, .named: nil

@@ -3,7 +3,7 @@ extension Route.Body {
     /// The maximum number of tokens in a JSON pointer.
     private static let depthLimit = 32
 
-    /// Parses `match.body`: a selector and exactly one test.
+    /// Parses `match.body`: an optional JSON pointer or form field, and exactly one comparison.
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["json_pointer", "form_field"] + tests + ["limit"]
         guard let section = Section(field, keys: keys) else { return nil }

@@ -12,7 +12,7 @@ extension Route {
         for key in Self.templateKeys {
             for field in section.field(key)?.scalars ?? [] {
                 guard let text = field.value.scalar else { continue }
-                // In bodies and headers, `$1` may be a price.
+                // In bodies and headers, `$1` may be a dollar amount rather than an nginx capture group.
                 let hasGroups = hasPathRegex || key == "redirect" || key == "rewrite"
                 for variable in VariableSynonyms.find(in: text, hasGroups: hasGroups) {
                     field.warn(

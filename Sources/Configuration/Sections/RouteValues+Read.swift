@@ -146,7 +146,7 @@ extension ConfigurationValue {
     /// Parses a value for an exact match.
     fileprivate func exactMatchText(expecting expected: String) -> String? {
         let text = matchedText(expecting: expected)
-        // A hint would show the secret text.
+        // Skip the wildcard warning for secrets, since it would print the value.
         if case .secret = value { return text }
         if let expression = text.flatMap(PatternConversion.regex(forValue:)) {
             warn("* is taken literally; write {regex: \(DiagnosticText.quoted(expression))}")

@@ -86,7 +86,7 @@ extension Listener.HSTS {
     /// The minimum `max_age` for the browsers' preload lists.
     private static let preloadMinimum = Duration.seconds(365 * 86_400)
 
-    /// Requires whole seconds, as the header does; a value rounded down to 0 would turn HSTS off.
+    /// Parses the HSTS `max_age`, requiring whole seconds because a value rounded down to 0 would turn HSTS off.
     private static func readAge(_ field: ConfigurationValue) -> Duration? {
         guard let age = field.duration(in: range) else { return nil }
         guard age.components.attoseconds == 0 else {

@@ -2,7 +2,7 @@ extension TracingSettings {
     /// The maximum number of custom attributes.
     private static let attributeLimit = 64
 
-    /// Reads the section; nil for `off`, and without a usable URL.
+    /// Parses the `traces` section; nil if it is `off` or has no valid collector URL.
     static func read(_ field: ConfigurationValue) -> Self? {
         if field.isOff { return nil }
         guard let section = Section(field, keys: ["to", "sample", "headers", "ca", "attributes", "queue"]) else {

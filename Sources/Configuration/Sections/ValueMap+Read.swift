@@ -4,7 +4,7 @@ extension ValueMap {
     /// The maximum number of inline entries per table; a file may have more.
     private static let entryLimit = 20_000
 
-    /// Reads `maps`, whose names are known already.
+    /// Parses the `maps` section; the map names must already be registered in the report.
     static func readAll(_ field: ConfigurationValue?) -> [ValueMap] {
         let entries = field?.namedEntries("maps", limit: mapLimit) ?? []
         let maps = entries.map { (entry: $0, map: read($0)) }
@@ -17,7 +17,7 @@ extension ValueMap {
         return maps.map(\.map)
     }
 
-    /// Warns of values that should name a pool and do not.
+    /// Warns about map values that a route uses as pool names but that match no pool.
     static func checkPools(_ field: ConfigurationValue?, _ maps: [ValueMap], named routes: [Route]) {
         var seen: Set<String> = []
         for case .named(let text, let pools) in routes.map(\.target) where seen.insert(text).inserted {
@@ -95,7 +95,7 @@ extension ValueMap {
 }
 
 extension ValueMap.Kind {
-    /// Reads the entries of this kind, or the path of the file that has them.
+    /// Parses a map table with this match type, given as inline entries or as a file path.
     fileprivate func table(_ field: ConfigurationValue, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
         guard case .mapping = field.value else {
             guard
@@ -119,7 +119,7 @@ extension ValueMap.Kind {
         return ValueMap.Table(kind: self, source: .entries(entries))
     }
 
-    /// Checks a key, and reports what is wrong with it.
+    /// Validates a map entry's lookup key for this match type, and reports any error.
     private func isValid(_ key: ConfigurationValue, _ text: String) -> Bool {
         switch self {
         case .exact: return true

@@ -12,7 +12,8 @@ enum HiddenCharacters {
     /// Whether a character is a typographic `"` or `'`.
     static func isCurlyQuote(_ scalar: Unicode.Scalar) -> Bool { (0x2018...0x201F).contains(scalar.value) }
 
-    /// Returns the first such character on each line where it affects the structure or may explain an error.
+    /// Returns the first invisible character or curly quote on each line where it affects the YAML structure or may
+    /// explain an error.
     ///
     /// `lines` holds the 1-based numbers of the lines with errors.
     static func problems(in text: String, onLines lines: Set<Int>) -> [SourceText.Problem] {

@@ -4,7 +4,8 @@
 struct YAMLComposer: ~Copyable {
     /// The maximum nesting depth; the schema needs eight.
     static let depthLimit = 32
-    /// The depth up to which nodes are skipped, so that later errors are still reported.
+    /// The nesting depth at which parsing aborts; shallower over-nested nodes are only skipped, so later errors are
+    /// still reported.
     ///
     /// libyaml's cost per token grows with depth: 1,000 levels would take 14 s for a 1 MiB file.
     private static let parserDepthLimit = 128
@@ -42,7 +43,7 @@ struct YAMLComposer: ~Copyable {
                 guard root == nil else { throw .secondDocument(event.location) }
                 root = try node(try next(), depth: 1)
             default:
-                preconditionFailure("libyaml gave a value outside of a document")
+                preconditionFailure("libyaml emitted a value event outside a document")
             }
         }
     }
@@ -71,7 +72,7 @@ struct YAMLComposer: ~Copyable {
             (node.anchor, node.tag) = (properties.anchor, properties.tag)
             if isTooDeep { try skip(from: depth) } else { node.content = .mapping(try pairs(depth: depth + 1)) }
         case .streamStart, .streamEnd, .documentStart, .documentEnd, .sequenceEnd, .mappingEnd:
-            preconditionFailure("libyaml gave an end in place of a value")
+            preconditionFailure("libyaml emitted an end event where a value was expected")
         }
         return node
     }
@@ -109,7 +110,7 @@ struct YAMLComposer: ~Copyable {
             case .alias, .scalar:
                 break
             case .streamStart, .streamEnd, .documentStart, .documentEnd:
-                preconditionFailure("libyaml ended a document inside of a value")
+                preconditionFailure("libyaml ended the document inside an open sequence or mapping")
             }
         }
     }

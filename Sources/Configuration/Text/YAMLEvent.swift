@@ -9,7 +9,7 @@ struct YAMLEvent {
         case streamEnd
         case documentStart
         case documentEnd
-        /// `*name`.
+        /// A YAML alias (`*name`), which refers to an anchor.
         case alias(name: String)
         /// `isPlain` is false for quoted and block scalars.
         case scalar(text: String, isPlain: Bool, properties: Properties)
@@ -42,7 +42,7 @@ struct YAMLError: Error, Equatable {
 
     /// The construct being parsed when an error occurred.
     struct Context: Equatable {
-        /// Such as `while parsing a block mapping`.
+        /// The context message from libyaml, such as `while parsing a block mapping`.
         var text: String
         var location: SourceLocation
     }

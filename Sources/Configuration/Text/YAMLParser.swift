@@ -71,7 +71,7 @@ struct YAMLParser: ~Copyable {
         case YAML_MAPPING_END_EVENT:
             return .mappingEnd
         default:
-            // After the last event the library gives empty ones.
+            // After the end of the stream, libyaml returns empty events.
             return .streamEnd
         }
     }

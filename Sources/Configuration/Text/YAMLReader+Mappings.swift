@@ -28,7 +28,7 @@ extension YAMLReader {
             if let other = last[one.key.key], other != index {
                 reportDuplicate(one, line: written[other].key.keyLocation.line, path: path)
             } else if one.isMerge {
-                // A mapping's own entries take precedence over those that it refers to, and earlier references over later ones.
+                // Explicit entries take precedence over merged ones (`<<`), and earlier merges over later ones.
                 entries += self.merged(one.key.tree, path: path)
                     .filter { last[$0.key] == nil && merged.insert($0.key).inserted }
             } else {

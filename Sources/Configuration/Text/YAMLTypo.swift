@@ -38,7 +38,7 @@ struct YAMLTypo {
             + "and write a \(quote) in it as \(inner)"
     }
 
-    /// Nil unless the text is a key with no space after its colon.
+    /// Detects a missing space after a key's colon, as in `pool:web`; nil otherwise.
     private init?(keyWithoutSpace begin: SourceLocation, in yaml: String) {
         let line = SourceText.line(begin.line, of: yaml).unicodeScalars
         let rest = Self.rest(of: yaml, from: begin)

@@ -1,7 +1,7 @@
-/// The configuration keys that each restricted source may set.
+/// The configuration keys that container labels, Kubernetes objects and rollouts may set.
 ///
-/// A key that is not listed here works only in the node's own file. Check a new key against the trust table in `docs/security.md`
-/// before you add it.
+/// A key that is not listed here works only in the node's own file. Check a new key against the trust table in
+/// `docs/security.md` before you add it.
 enum AllowedKeys {
     /// The keys of an `apus.backend.KEY` label; the address always comes from the container engine.
     static let backendLabels: Set<String> = ["weight", "max_connections", "zone", "backup", "name"]

@@ -1,11 +1,11 @@
 extension ConfigurationValue {
-    /// Whether the source of this value may set its key.
+    /// Whether this configuration key may be set by its origin: a file, label, Kubernetes object or rollout.
     var isKeyAllowed: Bool {
         let allowedKeys = sharedFragment == nil ? report.allowedKeys : AllowedKeys.rollout
         return schemaPath.isEmpty || allowedKeys?.contains(schemaPath) != false
     }
 
-    /// Reports an error unless the source of this value may set its key.
+    /// Reports an error if a label, Kubernetes object or rollout sets a configuration key that it may not use.
     func requireAllowedKey() {
         if !isKeyAllowed { fail(Self.restrictionMessage) }
     }

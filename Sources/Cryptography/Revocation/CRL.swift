@@ -5,7 +5,7 @@ struct CRL {
     /// The issuer's name in DER; `issuerName` has the form `CN=Clients,O=Example`.
     let issuer: [UInt8]
     let issuerName: String
-    /// This and `nextUpdate` are in Unix seconds.
+    /// The CRL's issue time; like `nextUpdate`, in Unix seconds.
     let thisUpdate: Int
     let nextUpdate: Int
     let entries: CRLEntries
@@ -73,7 +73,7 @@ struct CRL {
         self.limitation = unknown.map { .unknown($0) } ?? (baseNumber == nil ? scope.limitation : .delta)
     }
 
-    /// The partitions of the CA's certificates that this CRL covers completely.
+    /// The subsets of the CA's certificates for which this CRL lists every revocation.
     var partitions: [CRLScope.Partition] {
         switch self.limitation {
         case .unknown, .delta: []

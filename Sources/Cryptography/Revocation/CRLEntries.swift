@@ -4,7 +4,7 @@ struct CRLEntries {
     private static let removeFromCRL: UInt8 = 8
 
     var revokedSerials: Set<[UInt8]> = []
-    /// Certificates released from hold.
+    /// The serial numbers of certificates whose `certificateHold` was lifted (`removeFromCRL`).
     var releasedSerials: Set<[UInt8]> = []
     /// Revoked certificates of other CAs, keyed by issuer name in DER.
     var indirectEntries: [[UInt8]: Set<[UInt8]>] = [:]

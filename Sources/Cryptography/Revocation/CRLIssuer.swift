@@ -1,13 +1,13 @@
 /// A CA and the revocation state from its CRLs.
 struct CRLIssuer: Sendable {
-    /// Its subject, as `CN=Clients,O=Example`.
+    /// The CA's subject name, such as `CN=Clients,O=Example`.
     let name: String
     /// One of the CA's certificates, in DER.
     private let certificate: [UInt8]
     /// The subject key identifiers of the CA's certificates.
     private let subjectKeyIDs: [[UInt8]]
     private var revokedSerials: Set<[UInt8]> = []
-    /// When the CRLs expire, in Unix seconds, for each partition that they cover.
+    /// The CRL expiry time in Unix seconds for each covered subset of the CA's certificates.
     private var expiryByPartition: [CRLScope.Partition: Int] = [:]
     private var hasDistributionPoints = false
     /// The `thisUpdate` of the newest CRL, in Unix seconds.
@@ -15,7 +15,7 @@ struct CRLIssuer: Sendable {
     let hasCRLs: Bool
     /// The reasons why some CRLs are incomplete.
     private(set) var limitations: [CRLStore.Limitation] = []
-    /// Until when the higher CAs' CRLs cover this CA's own certificate.
+    /// The Unix time until which the parent CAs' CRLs show this CA's own certificate as not revoked.
     var chainValidUntil = Int.min
 
     init(_ certificates: [GnuTLSCertificate], lists: [CRL]) {
@@ -58,7 +58,8 @@ struct CRLIssuer: Sendable {
         return GnuTLSCertificate(der: self.certificate).map { certificate.isSigned(by: $0) } ?? false
     }
 
-    /// Until when the CRLs accept a certificate from this CA; `.min` if it is revoked or no CRL covers it.
+    /// Returns the Unix time until which the CRLs show a certificate as not revoked; `.min` if it is revoked or no CRL
+    /// covers it.
     func validUntil(of certificate: GnuTLSCertificate) -> Int {
         guard !self.revokedSerials.contains(certificate.serial) else { return .min }
         let isForCAs = certificate.isCA
@@ -68,7 +69,7 @@ struct CRLIssuer: Sendable {
             ?? .min
     }
 
-    /// Until when all CA or all end-entity certificates are covered; nil if no CRL covers that kind.
+    /// Returns the expiry time of the CRLs that cover all CA, or all end-entity, certificates; nil if there are none.
     func validUntil(forCAs: Bool) -> Int? {
         let expiryByPartition = self.expiryByPartition.filter { $0.key.isForCAs == forCAs }
         let all = expiryByPartition[.init(isForCAs: forCAs)]

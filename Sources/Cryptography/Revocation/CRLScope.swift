@@ -41,7 +41,7 @@ struct CRLScope {
         }
     }
 
-    /// The partitions that the CRL covers completely.
+    /// The subsets of the CA's certificates for which the CRL lists every revocation.
     var partitions: [Partition] {
         if self.limitation == .onlySomeReasons || self.limitation == .onlyAttributeCerts { return [] }
         let kinds = (self.excludesEndEntities ? [] : [false]) + (self.excludesCAs ? [] : [true])

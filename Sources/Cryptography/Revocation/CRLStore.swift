@@ -33,11 +33,12 @@ package struct CRLStore: Sendable {
         package let thisUpdate: Int
         /// Why some of the CA's CRLs are incomplete.
         package let limitations: [Limitation]
-        /// Whether this is a parent CA without a CRL, so that its intermediates' clients are still accepted.
+        /// Whether revocation checks are skipped for this parent CA because it has no CRL; its intermediates' clients
+        /// are still accepted.
         package let isUnchecked: Bool
     }
 
-    /// In the order of the CA certificates.
+    /// The CRL status of each CA, in the order of the CA certificates.
     package private(set) var caStatuses: [CAStatus] = []
     /// A hash of all CRL entries.
     package let digest: [UInt8]
@@ -149,7 +150,8 @@ package struct CRLStore: Sendable {
         self.issuerIndices[certificate.issuer]?.first { self.issuers[$0].hasIssued(certificate) }
     }
 
-    /// Until when the CA at an index accepts a certificate; without `checksCRLs`, only indirect CRLs apply.
+    /// Returns the Unix time until which a certificate from the CA at `index` counts as not revoked; without
+    /// `checksCRLs`, only indirect CRLs apply.
     private func validUntil(of certificate: GnuTLSCertificate, from index: Int, checksCRLs: Bool = true) -> Int {
         if self.indirectlyRevokedSerials[certificate.issuer]?.contains(certificate.serial) == true { return .min }
         return checksCRLs ? self.issuers[index].validUntil(of: certificate) : .max

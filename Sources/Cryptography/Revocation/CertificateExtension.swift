@@ -28,7 +28,7 @@ struct CertificateExtension {
         self.value = value
     }
 
-    /// Nil for an unknown extension.
+    /// The extension type; nil if its OID is unknown.
     var kind: Kind? { self.identifier.dropLast() == [0x55, 0x1D] ? self.identifier.last.flatMap(Kind.init) : nil }
 
     /// The dotted OID, such as `2.999.1`.

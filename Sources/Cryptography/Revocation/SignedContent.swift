@@ -18,7 +18,7 @@ struct SignedContent {
     /// The signature without the leading unused-bits byte.
     var signature: ArraySlice<UInt8> { DERReader(self.bits).peek(tag: 0x03)?.dropFirst() ?? [] }
 
-    /// Encodes different content with the same signature.
+    /// Re-encodes the DER structure with different to-be-signed content, keeping the original signature bytes.
     func replacing(content: [UInt8]) -> [UInt8] {
         Self.sequence(Self.sequence(content) + self.algorithm + self.bits)
     }
