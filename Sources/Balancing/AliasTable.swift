@@ -21,7 +21,8 @@ struct AliasTable: Sendable {
     init(weights: [Int]) {
         let total = weights.reduce(0, +)
         let count = weights.count
-        // Each column has room for `total`; each backend fills `weight * count` of all columns.
+        // Each alias table column has a capacity of `total`, and each backend occupies `weight * count` across the
+        // columns.
         var amounts = weights.map { $0 * count }
         var columns = weights.indices.map { Column(threshold: .max, alias: UInt32($0)) }
         var underfull = weights.indices.filter { amounts[$0] < total }

@@ -42,7 +42,7 @@ package final class BackendLoad: Sendable {
     /// Each call must match an increment or a successful ``tryAcquire(max:)``.
     package func decrement() {
         let left = counter.address.pointee.wrappingSubtract(1, ordering: .relaxed).newValue
-        assert(left >= 0, "released more often than acquired")
+        assert(left >= 0, "backend in-flight count dropped below zero")
     }
 
     /// Decrements the in-flight count, and records the exchange's duration and whether the backend failed.

@@ -20,7 +20,7 @@ struct BackendSlot: @unchecked Sendable {
 
     var inFlight: Int { counter.pointee.load(ordering: .relaxed) }
 
-    /// Whether the limit allows one more while this many are in flight.
+    /// Whether the backend's in-flight limit allows another request, given its current in-flight count.
     func hasCapacity(_ inFlight: Int) -> Bool {
         inFlight < Int(limit)
     }

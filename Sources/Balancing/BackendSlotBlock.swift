@@ -5,7 +5,7 @@ import Synchronization
 /// Unused lanes have a zero counter, an infinite reciprocal weight and an invalid index, so their score is infinite.
 /// Sendable because the pointers never change and point to atomics.
 struct BackendSlotBlock: @unchecked Sendable {
-    /// The counter that lanes without a backend point at.
+    /// The always-zero counter that unused SIMD lanes point to.
     private static let unusedCounter = PaddedCounter(repeating: 0)
 
     private typealias Counter = UnsafeMutablePointer<Atomic<Int>>

@@ -5,7 +5,9 @@
 /// name decides. So slots are shared out almost exactly by weight, and a backend that comes or goes moves few slots
 /// beyond its own.
 struct MaglevTable: Sendable {
-    /// Sizes to choose from, all prime, so that every skip visits all slots; the first two are the paper's.
+    /// The candidate table sizes, all prime so that each backend's permutation visits every slot.
+    ///
+    /// The first two are from the Maglev paper.
     private static let sizes = [65_537, 655_373, 5_000_011]
     /// The minimum average number of slots per backend.
     ///
@@ -30,7 +32,7 @@ struct MaglevTable: Sendable {
         // Each backend's position in its permutation, and the step to the next one.
         var offsets = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
         let skips = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.skipSeed) % UInt64(size - 1)) + 1 }
-        // A backend has a turn whenever its weights so far reach the next multiple of the heaviest one.
+        // A backend claims a slot each time its accumulated weight reaches the next multiple of the largest weight.
         var credits = [Int](repeating: 0, count: backendList.entries.count)
         var owners = [UInt32](repeating: .max, count: size)
         var free = size
@@ -54,7 +56,7 @@ struct MaglevTable: Sendable {
     ///
     /// The table must not be empty.
     func backendPosition(of hash: UInt64) -> Int {
-        // The high half of the product is a slot without a division.
+        // The high 64 bits of hash times table size give a slot index without a division.
         Int(slotOwners[Int(truncatingIfNeeded: hash.multipliedFullWidth(by: UInt64(slotOwners.count)).high)])
     }
 }

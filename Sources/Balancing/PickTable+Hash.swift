@@ -14,7 +14,8 @@ extension PickTable {
         return tryAcquire(index, tried: tried) ? .backend(index) : acquireByRendezvous(hash: hash, tried: tried)
     }
 
-    /// ip_hash and Maglev: the key's entry in the table; if that cannot take the request, the entry of its next hash.
+    /// Picks the backend at the hash key's table entry, for `ip_hash` and Maglev, rehashing while that backend is
+    /// unavailable.
     func acquireByProbing(key: UInt64, tried: TriedIndices) -> PickResult {
         guard !hashTables.configuredIndices.isEmpty else { return failureResult(tried: tried) }
         var hash = HashMixer.mix(key)
@@ -26,7 +27,8 @@ extension PickTable {
         return acquireByRendezvous(hash: hash, tried: tried)
     }
 
-    /// The number of hashes of a key that are looked up before all backends are compared: enough unless most of them are missing.
+    /// The maximum number of rehashes before falling back to a scan of all backends, which is rare unless most are
+    /// unavailable.
     private static var maxProbes: Int { 32 }
 
     private func backendPosition(of hash: UInt64) -> Int {

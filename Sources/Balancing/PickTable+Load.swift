@@ -1,6 +1,6 @@
 import Base
 
-/// Load-based and round-robin picks within one tier.
+/// Load-based and round-robin backend selection within the local zone or the remote zones.
 extension PickTable {
     /// Picks a backend in one tier and increments its in-flight count.
     ///
@@ -159,7 +159,7 @@ extension PickTable {
             let second = table.draw(random.next())
             if second != first { return second }
         }
-        // One backend has nearly all the weight: any other will do.
+        // Weighted draws keep returning the same backend because it has nearly all the weight, so pick any other.
         guard count > 1 else { return first }
         let other = random.below(count - 1)
         return other < first ? other : other + 1

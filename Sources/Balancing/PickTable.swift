@@ -64,13 +64,13 @@ package final class PickTable: Sendable {
         var acceptsWork: Bool { isUsable && weight > 0 }
     }
 
-    /// The greatest weight; it limits the sum of weights, and so the memory of a schedule.
+    /// The maximum backend weight, which bounds the size of the round-robin schedule.
     package static let maxWeight = 256
 
     package let algorithm: BalancingAlgorithm
     /// The round-robin position, shared across successive tables.
     package let cursor: RoundRobinCursor
-    /// The cluster's targets and limits; nil for a node that follows its own counts.
+    /// The cluster-wide load targets and connection limits, or nil if the node balances on local counts only.
     package let loadTargets: SharedLoadTargets?
 
     /// All backends in configured order; unusable ones have a limit of 0.
@@ -108,7 +108,7 @@ package final class PickTable: Sendable {
     ///   - previous: The pool's previous table, whose unchanged parts are reused.
     ///   - cursor: The round-robin position. Defaults to the previous table's, or a new one.
     ///   - loadTargets: The targets of the ``PoolCoordinator`` for these backends, or nil without a cluster.
-    ///   - spares: All backends, with only the standby backups usable (``BackupTiers/spares``).
+    ///   - spares: All backends, with only the standby backups usable (``BackupTiers/standbyBackends``).
     package init(
         algorithm: BalancingAlgorithm,
         backends: [Backend],

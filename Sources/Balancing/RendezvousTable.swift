@@ -11,7 +11,7 @@ struct RendezvousTable: Sendable {
     ///
     /// The highest hash wins within a group, so logarithms are needed only between groups.
     private struct WeightGroup: Sendable {
-        /// The group's positions in `names`.
+        /// The range of this weight group's backends in `names`.
         var positions: Range<Int>
         var reciprocalWeight: Float
     }

@@ -6,7 +6,7 @@ import Synchronization
 package final class RoundRobinCursor: Sendable {
     private let counters: PaddedCounter
 
-    /// Selects the counter for the near tier, the far tier or the choice between them.
+    /// Selects the round-robin counter for the local zone, the remote zones, or the choice between the two.
     enum Counter: Int {
         case near, far, zoneChoice
     }

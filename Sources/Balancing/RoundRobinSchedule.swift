@@ -5,7 +5,7 @@
 /// turns of a heavy backend are spread out as nginx spreads them. A turn costs one lookup; nothing is computed and
 /// nothing but a cursor is written while balancing, so all event loops can share it.
 struct RoundRobinSchedule: Sendable {
-    /// The weight index for each turn.
+    /// The backend at each step of one round-robin period, as an index into the weights.
     ///
     /// The period is the sum of the weights divided by their GCD.
     let turns: [UInt32]
@@ -37,9 +37,11 @@ private struct Builder {
     let weights: [Int]
     let total: Int
     let slack: Int
-    /// The number of turns that each backend has had.
+    /// How many times each backend has been scheduled so far.
     var turnsTaken: [Int]
-    /// For each turn the head of a linked list of the backends released then; each backend is in one list at most.
+    /// For each step, the head of a linked list of the backends that become eligible then.
+    ///
+    /// A backend is in at most one list.
     var released: [Int]
     var nextReleased: [Int]
     /// A binary heap of released backends, ordered by deadline.
@@ -53,7 +55,7 @@ private struct Builder {
         released = Array(repeating: -1, count: total)
         nextReleased = Array(repeating: -1, count: weights.count)
         heap.reserveCapacity(weights.count)
-        // Backwards, so that each list is in the order of the weights.
+        // Insert in reverse, so that each linked list ends up in backend order.
         for position in weights.indices.reversed() { release(position, from: 0) }
     }
 
@@ -66,7 +68,7 @@ private struct Builder {
                 push(position)
                 position = nextReleased[position]
             }
-            // By the theorem at least one backend is always released.
+            // Tijdeman's theorem guarantees that at least one backend is eligible at every step.
             let chosen = popEarliest()
             turns.append(UInt32(chosen))
             turnsTaken[chosen] += 1
@@ -75,7 +77,7 @@ private struct Builder {
         return turns
     }
 
-    /// Adds `position` to the list of the turn at which its next turn is released, or to that of `earliest` if that has passed.
+    /// Queues the backend at `position` for the step at which it next becomes eligible, but no sooner than `earliest`.
     private mutating func release(_ position: Int, from earliest: Int) {
         let numerator = (turnsTaken[position] * slack + 1) * total
         let denominator = weights[position] * slack

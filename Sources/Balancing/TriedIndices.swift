@@ -34,7 +34,7 @@ package struct TriedIndices: Sendable, Equatable {
         return indices[0] == wanted || indices[1] == wanted || indices[2] == wanted || indices[3] == wanted
     }
 
-    /// Which of eight backends were tried.
+    /// Returns a SIMD mask of the given backend indices that the request has already tried.
     func mask(_ others: SIMD8<UInt32>) -> SIMDMask<SIMD8<Int32>> {
         (others .== indices[0]) .| (others .== indices[1]) .| (others .== indices[2]) .| (others .== indices[3])
     }

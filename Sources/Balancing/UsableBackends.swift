@@ -2,7 +2,7 @@ import Base
 
 /// The backends that may take new work, packed densely for a scan eight at a time.
 struct UsableBackends: Sendable {
-    /// Up to this many backends, a scan costs hardly more than looking at random ones first.
+    /// The largest number of backends that is scanned directly, without first sampling random ones for an idle backend.
     private static let maxScan = 64
     /// The number of random backends that are examined for an idle one before a scan.
     private static let sampleCount = 4
@@ -68,10 +68,10 @@ struct UsableBackends: Sendable {
         return chosen == 0 ? position : occurrence(chosen, of: score, after: position, tried: tried)
     }
 
-    /// For each lane its least score, how often that occurs, and in which block first.
+    /// Returns, per SIMD lane, the lowest backend score, the number of ties and the first block with that score.
     private func scanLanes(tried: TriedIndices) -> (least: SIMD8<Float>, ties: SIMD8<Int32>, first: SIMD8<Int32>) {
         blocks.withUnsafeBufferPointer { blocks in
-            // Local to the closure, so that the compiler can keep them in registers.
+            // The accumulators are local to the closure, so that the compiler can keep them in registers.
             var least = SIMD8<Float>(repeating: .infinity)
             var ties = SIMD8<Int32>(repeating: 0)
             var first = SIMD8<Int32>(repeating: 0)
@@ -101,7 +101,7 @@ struct UsableBackends: Sendable {
         return found
     }
 
-    /// The score of one backend, equal to its block's.
+    /// Computes one backend's load score, with the same result as the SIMD code in ``BackendSlotBlock``.
     private func score(_ position: Int, tried: TriedIndices) -> Float {
         let slot = slots[position]
         let inFlight = slot.inFlight

@@ -29,7 +29,7 @@ package struct ClusterHooks: Sendable {
     package var onPeerQuery: @Sendable ([UInt8]) -> [UInt8]? = { _ in nil }
     /// Called with a member's name and the hash of its certificates when it announces them.
     package var onCertificateDigest: @Sendable (String, UInt64) -> Void = { _, _ in }
-    /// Returns this node's certificates for the member of this name; nil when it shares none.
+    /// Returns this node's TLS certificates in response to the named member's request, or nil if it shares none.
     package var certificates: @Sendable ([UInt8], String) -> [UInt8]? = { _, _ in nil }
     /// Returns this node's load at this monotonic time; called every gossip interval.
     package var sampleLoad: @Sendable (Duration) -> LoadReport = { _ in LoadReport() }

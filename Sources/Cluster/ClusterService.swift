@@ -4,12 +4,12 @@ package import Logging
 package import NIOCore
 import ServiceLifecycle
 
-/// Connects a node to its cluster: gossips over UDP and TCP on one event loop, and passes on to the node what it learns.
+/// The service that connects a node to its cluster, gossiping over UDP and TCP on one event loop.
 ///
-/// Runs until it is told to shut down; then it announces that the node leaves. All its functions may be called from any thread,
-/// before, while and after it runs.
+/// It reports events through ``ClusterHooks`` and announces the node's departure at shutdown. All methods may be called
+/// from any thread at any time.
 package final class ClusterService: Service {
-    /// How long the start waits for the lookup of seeds when the node's own address depends on it.
+    /// How long startup waits for seed DNS lookups when the advertised address depends on them.
     private static let lookupTimeout = TimeAmount.seconds(3)
     /// The number of gossip intervals for which the leave announcement is repeated to members that missed it.
     private static let lingerIntervals = 3
@@ -80,7 +80,7 @@ package final class ClusterService: Service {
         let runner = self.runner
         let settings = runner.settings
         guard let wanted = settings.bindAddress else { return await self.startStandalone() }
-        // Binds before reading from the disk, which may take long: if the address is in use, the node should end at once.
+        // Bind before the potentially slow disk read, so that startup fails immediately if the address is in use.
         let address = try await self.eventLoop.flatSubmit { runner.openSockets(at: wanted) }.get()
         self.socketsBound.resolve(.success(address))
         let found = try await runner.persister.load()
@@ -107,7 +107,7 @@ package final class ClusterService: Service {
         }.get()
     }
 
-    /// Closes everything; returns when all overrides are written, or that has failed.
+    /// Shuts the service down, returning once the backend overrides are saved or saving has failed.
     package func close() async {
         let runner = self.runner
         try? await self.eventLoop.flatSubmit {
@@ -116,9 +116,9 @@ package final class ClusterService: Service {
         }.get()
     }
 
-    /// Announces that this node leaves; returns when that was sent, and members that missed it had time to be reminded.
+    /// Announces this node's departure, and waits briefly so that it can be repeated to members that missed it.
     ///
-    /// The service keeps running, but does nothing more.
+    /// The service then stays idle until it is closed.
     package func leave() async {
         let runner = self.runner
         let hasPeers = (try? await self.eventLoop.submit { runner.leave() }.get()) ?? false
@@ -184,7 +184,9 @@ package final class ClusterService: Service {
         return try KeyFile.read(at: path)
     }
 
-    /// Replaces the keys: the first one seals from now on, and packets sealed with any of them are opened.
+    /// Replaces the cluster keys.
+    ///
+    /// The first encrypts outgoing packets, and any of them can decrypt incoming ones.
     package func replaceKeys(_ ring: KeyRing) {
         let runner = self.runner
         self.eventLoop.execute { runner.replaceKeys(ring) }
@@ -220,7 +222,7 @@ extension ClusterService {
 }
 
 extension ConnectivitySurveyResult.Member {
-    /// The address that it advertises for gossip: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
+    /// The member's advertised gossip address: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
     package var addressText: String { self.address.displayString }
 }
 
@@ -272,7 +274,7 @@ extension ClusterService {
 }
 
 extension EventLoopFuture where Value: Sendable {
-    /// The same result, or a failure if it takes longer than this.
+    /// Returns a future with the same result, which fails if it does not complete within `time`.
     fileprivate func failing(after time: TimeAmount) -> EventLoopFuture<Value> {
         let promise = self.eventLoop.makePromise(of: Value.self)
         let task = self.eventLoop.scheduleTask(in: time) { promise.fail(ClusterError.stopped) }
@@ -295,7 +297,7 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .cannotBind(let address, let reason):
-            "cluster: cannot listen on \(address): \(reason); both UDP and TCP must be free there"
+            "cluster: cannot listen on \(address): \(reason); the port must be free for both UDP and TCP"
         case .nothingToAdvertise: "cannot determine an address to advertise; set cluster.advertise"
         case .stopped: "the cluster service has stopped"
         }

@@ -47,9 +47,9 @@ package struct ClusterSettings: Sendable {
     package var gossipInterval: Duration
     /// The directory in which overrides are saved across restarts; nil to save none.
     package var stateDirectory: String?
-    /// The gossip's times and limits.
+    /// The gossip protocol's intervals, timeouts and size limits.
     package var gossip = GossipSettings()
-    /// How seeds are looked up; tests replace it with names of their own.
+    /// The DNS resolver options for seeds, which tests replace with a stub.
     var lookup = SeedLookup.Options()
 
     /// Whose override files this node may adopt.
@@ -59,7 +59,7 @@ package struct ClusterSettings: Sendable {
         self.bindAddress != nil ? .cluster : self.metadata.instance == 0 ? .formerNodes : .never
     }
 
-    /// The most seeds and seeds' addresses that are used; a name may resolve to many addresses.
+    /// The maximum number of seeds, and of resolved seed addresses, that are used.
     static let maxSeeds = 256
 
     package init(

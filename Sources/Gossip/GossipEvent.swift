@@ -1,4 +1,5 @@
-/// The time of a step: a monotonic time for intervals, and a wall clock for what must survive restarts.
+/// The current time as passed to the gossip state machine: monotonic for intervals, wall clock for persisted
+/// timestamps.
 package struct GossipTime: Sendable, Equatable {
     /// Time since an arbitrary origin; never goes back.
     package var monotonic: Duration

@@ -32,7 +32,7 @@ package struct GossipMachine: Sendable {
     var startedAt = Duration.zero
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
     var isJoined = false
-    /// Whether ``GossipEffect/alone`` has been emitted.
+    /// Whether ``GossipEffect/noPeersFound`` has been emitted.
     var isAlone = false
     /// Whether the warning that peers cannot reach this node has been logged.
     var didLogUnreachable = false
@@ -62,7 +62,7 @@ package struct GossipMachine: Sendable {
     var clock = HybridClock()
     var overrides: OverrideStore
     var seeds: SeedList
-    /// The last ping to a seed, to find out which of them is the node itself.
+    /// The last ping sent to a seed address, used to detect a seed that is this node itself.
     var seedPing: (sequence: UInt64, address: PeerAddress)?
     var exchanges = PendingExchanges()
     var antiEntropy = AntiEntropyScheduler()
@@ -72,7 +72,7 @@ package struct GossipMachine: Sendable {
     var peerResolver = PeerResolver()
     /// The hash of this node's certificates; nil when it shares none.
     var certificateDigest: UInt64?
-    /// The changes made by the merge in progress; nil when there is none.
+    /// The changes made so far while merging a peer's full state, or nil outside a merge.
     var mergedChanges: MergedChanges?
     var links = LinkMonitor()
 

@@ -4,11 +4,13 @@
 /// bring it down, `healthyThreshold` successes in a row bring it up again.
 package struct CheckHistory: Sendable, Equatable {
     package enum State: Sendable, Equatable {
-        /// No result yet. Can become up or down, with the first one.
+        /// No health check has completed yet.
+        ///
+        /// The first result marks the backend up or down.
         case unchecked
-        /// Healthy. Can become down.
+        /// The backend passes its health checks.
         case up
-        /// Unhealthy. Can become up.
+        /// The backend fails its health checks.
         case down
     }
 
@@ -18,7 +20,7 @@ package struct CheckHistory: Sendable, Equatable {
         case unchanged
     }
 
-    /// The state that follows from the results so far.
+    /// The backend's health state according to the check results so far.
     package private(set) var state: State
     /// The number of consecutive results that contradict the state.
     package private(set) var contradictingResultCount = 0

@@ -77,7 +77,7 @@ extension ClusterHealthState {
     ///
     /// This may trigger a check but never changes the state.
     package mutating func recordRequestFailures(now: Duration) -> Change {
-        // If this node checks the backend anyway, the next result comes soon.
+        // No extra check is needed if this node already runs periodic health checks on the backend.
         guard !isChecking else { return .none }
         hasRequestFailures = true
         return Change(checkAction: updateLocalChecks(now: now))
@@ -89,8 +89,9 @@ extension ClusterHealthState {
     package mutating func setPoolDown(_ isPoolDown: Bool, now: Duration) -> Change {
         guard isPoolDown != self.isPoolDown else { return .none }
         self.isPoolDown = isPoolDown
-        // Whatever brought another backend back, such as a repaired network, may have brought this one back too, perhaps only for
-        // this node. Two checks are made, since the first result may come from one that began before that.
+        // The pool has recovered, perhaps because the network did, so recheck this backend, which may be reachable
+        // again from this node. Check twice, since the first result may come from a check that started before the
+        // recovery.
         pendingCheckCount = isPoolDown || state != .down ? 0 : 2
         return Change(checkAction: updateLocalChecks(now: now))
     }

@@ -10,9 +10,11 @@ extension ClusterHealthState {
         var streak: Int
         var checkedAt: Duration
         var upSince: Duration?
-        /// For this node's own record: when it first found the backend up without having seen it come up; nil in all other cases.
+        /// When this node first found the backend already up, without observing a down-to-up transition.
+        ///
+        /// Nil in peers' records.
         var foundUpAt: Duration?
-        /// Whether the member is one of the checkers that this node relies on.
+        /// Whether the reporting member is one of those assigned to health-check this backend and trusted by this node.
         var isChecker = false
         /// Whether a local check has contradicted the report.
         var isRefuted = false
@@ -55,7 +57,7 @@ extension ClusterHealthState {
         return true
     }
 
-    /// Chooses the checkers that this node relies on.
+    /// Selects the members whose health checks of this backend this node relies on.
     mutating func chooseCheckers() {
         let refuted = Set(records.lazy.filter(\.isRefuted).map(\.member))
         let able = candidates.filter { $0 == nodeName || !faultyMembers.contains($0) && !refuted.contains($0) }

@@ -37,7 +37,7 @@ extension ClusterHealthState {
         defer { neededImmediateCheck = isInDoubt }
         let wasChecking = isChecking
         isChecking = isInDoubt || isLocalCheckDue(now: now)
-        // If this node's latest check has already found the same as the others, another one is not urgent.
+        // A recheck is not urgent if the latest local health check already agrees with the peers' reports.
         let isConfirmed = localResult.map { $0.lastCheckPassed != (state == .up) } ?? false
         if isInDoubt, !neededImmediateCheck, !isConfirmed { return .checkNow }
         guard isChecking != wasChecking else { return isDownOnlyByPeers ? .checkSoon : .unchanged }
@@ -57,7 +57,8 @@ extension ClusterHealthState {
 
     /// Whether this node must check the backend even though the peers' reports do not call for it.
     private func isLocalCheckDue(now: Duration) -> Bool {
-        // Members of other releases rely on the first candidates, even if this node knows that some of them have faults.
+        // Peers on other releases rely on the top-ranked members for health checks, even on those that this node
+        // considers faulty.
         if checkers.contains(nodeName) || candidates.prefix(CheckerAssignment.checkerCount).contains(nodeName) {
             return true
         }

@@ -25,15 +25,15 @@ package struct ClusterHealthState: Sendable, Equatable {
         /// New checkers start within ``CheckSchedule/maxFirstDelay`` and finish within a timeout, plus one second for
         /// gossip. So if all checkers die together, their successors start before the rest of the cluster does.
         package var reportTimeout: Duration
-        /// How long this node relies on others' health reports that a backend is down, before it checks that itself.
+        /// How long this node trusts peers' reports that a backend is down before it checks the backend itself.
         ///
-        /// Ten intervals: thirty nodes that check so rarely cause as many checks as the three checkers.
+        /// This is ten check intervals, so that thirty nodes cause only as many checks as the three assigned members.
         package var downRecheckInterval: Duration
-        /// How long after a successful request the others' health reports cannot take the backend out of use.
+        /// How long after a successful local request peers' health reports cannot mark the backend down.
         ///
-        /// Half an interval, and at most a second. This does not delay taking out a backend that dies: its checkers need longer
-        /// from the first failed check to the one that reaches their threshold. With a threshold of 1, this node's own first
-        /// failed check is enough.
+        /// Half a check interval, and at most a second. This does not delay detecting a dead backend, since the peers
+        /// take longer to reach their failure threshold. With a threshold of 1, this node's first failed check
+        /// suffices.
         package var successGracePeriod: Duration
 
         /// Derives the timing from a health check's unjittered interval and timeout.
@@ -84,19 +84,19 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// An instruction for this node's health checker.
     package enum CheckAction: Sendable, Equatable {
         case unchanged
-        /// Begin to check, with a ``CheckHistory`` that begins with ``ClusterHealthState/state``.
+        /// Start periodic health checks, with a ``CheckHistory`` initialized to ``ClusterHealthState/state``.
         case startChecking
         /// Check at once, and begin regular checks if there were none.
         case checkNow
-        /// Check again within ``CheckSchedule/fastDelay(threshold:using:)``.
+        /// Check again within ``CheckSchedule/fastRecheckDelay(threshold:using:)``.
         ///
         /// Returned repeatedly while the condition lasts.
         case checkSoon
-        /// Stop checking, since others do it.
+        /// Stop local health checks, since other members check the backend.
         case stopChecking
     }
 
-    /// The state that balancing uses.
+    /// The backend's effective health state, as used for load balancing.
     package internal(set) var state = CheckHistory.State.unchecked
     /// When a majority of the checkers first considered the backend up.
     ///
@@ -121,15 +121,16 @@ package struct ClusterHealthState: Sendable, Equatable {
     ///
     /// There are so few that a linear search beats hashing.
     var records: [Record] = []
-    /// The members that may check the backend, in order.
+    /// The members eligible to health-check the backend, in order of preference.
     var candidates: [String] = []
     /// Members that appear to be faulty and so cannot be checkers.
     var faultyMembers: Set<String> = []
-    /// The members that this node relies on: the first candidates that are neither faulty nor refuted.
+    /// The members whose health checks this node trusts: the first candidates that are neither faulty nor contradicted
+    /// locally.
     var checkers: [String] = []
     /// When a request of this node to the backend was last known to have succeeded; nil before the first.
     package internal(set) var lastRequestSuccessAt: Duration?
-    /// When this node's latest own check ended; nil before the first.
+    /// When the latest local health check finished, or nil before the first.
     var lastCheckAt: Duration?
     /// When the state last became up.
     var cameUpAt: Duration?
@@ -144,7 +145,7 @@ package struct ClusterHealthState: Sendable, Equatable {
 
     /// Creates the state for a backend without any reports.
     ///
-    /// `state` is up for a backend that was in use before this check was configured. `isAdded` is true if the backend
+    /// `state` is up for a backend that was in use before this check was configured. `isAddedAtRuntime` means that it
     /// joins a running pool, as on reload, and so comes up with its first result. At node startup it may have been up
     /// for long.
     package init(
@@ -166,7 +167,7 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// When ``tick(now:)`` is next due, if ever.
     package var nextTickAt: Duration? {
         let stale = records.lazy.map { $0.checkedAt + timing.reportTTL }.min()
-        // The event is only needed until this node has begun to check.
+        // The peer report timeout matters only until this node starts its own health checks.
         let silence = isChecking ? nil : noPeerReportsSince.map { $0 + timing.reportTimeout }
         let look = isChecking || state != .down ? nil : lastCheckAt.map { $0 + timing.downRecheckInterval }
         return .earlier(stale, .earlier(silence, look))

@@ -4,7 +4,7 @@ import Synchronization
 ///
 /// The usual case, a success after a success, is one relaxed load and writes nothing.
 package final class FailureStreak: Sendable {
-    /// A flag bit above any count: set from ``takeSuccess()`` until the next success.
+    /// A flag bit stored above the failure count, set from ``takeSuccess()`` until the next successful request.
     private static let noSuccessFlag = 1 << 48
     private let failures = Atomic<Int>(noSuccessFlag)
     /// When a request-specific failure was last counted, by request key.
@@ -42,8 +42,8 @@ package final class FailureStreak: Sendable {
     /// and path, and `now` is monotonic. The result is that of ``recordFailure(threshold:)``.
     package func recordFailure(of request: UInt64, window: Duration, threshold: Int, now: Duration) -> Bool {
         let isCounted = lastFailureByRequest.withLock { requests in
-            // Each entry was counted as a failure in a row. So a list of `threshold` entries has been reported already, or a
-            // success has ended it.
+            // Each entry counted as one consecutive failure, so the entries are obsolete once the threshold was reached
+            // or a success reset the count.
             if count == 0 || requests.count >= threshold { requests.removeAll(keepingCapacity: true) }
             if let last = requests[request], now - last < window { return false }
             requests[request] = now

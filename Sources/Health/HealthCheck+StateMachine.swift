@@ -1,7 +1,7 @@
-/// The active check of one backend, without I/O: events in, actions out.
+/// The state machine for one backend's active health checks, which turns events into actions and performs no I/O.
 ///
-/// A runner performs the actions: it sets timers, opens connections, sends the request. Every check has a number, which its
-/// events repeat, so that late events of a check that is over change nothing.
+/// A runner sets the timers, opens the connections and sends the requests. Events carry their check's ID, so late
+/// events from a finished check are ignored.
 package struct HealthCheckStateMachine: Sendable {
     package enum Kind: Sendable, Equatable {
         /// Succeeds if a connection opens.
@@ -30,8 +30,9 @@ package struct HealthCheckStateMachine: Sendable {
         case connect(check: UInt64, timeout: Duration)
         /// Send the request on the connection just opened.
         case sendRequest(check: UInt64)
-        /// The check is over: close its connection, cancel its timeout, act on the conclusion, and call ``tick()`` after
-        /// the conclusion's delay.
+        /// The health check has finished.
+        ///
+        /// Close its connection, cancel its timeout, apply the result and call ``tick()`` after the result's delay.
         case conclude(Conclusion)
         /// Close the connection of this check and stop its timeout; no event is awaited any more.
         case abandon(check: UInt64)
@@ -56,7 +57,7 @@ package struct HealthCheckStateMachine: Sendable {
         case connecting
         /// The request was sent. Can become connecting, idle or stopped.
         case awaitingResponse
-        /// The checks have ended for good; all events are ignored.
+        /// Health checking has stopped permanently, and all events are ignored.
         case stopped
     }
 

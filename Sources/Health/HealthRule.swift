@@ -6,7 +6,7 @@
 package enum HealthRule {
     /// The result of a member's checks of the backend.
     package struct CheckResult: Sendable, Equatable {
-        /// Whether the backend is up by the thresholds.
+        /// Whether the backend is up after applying the healthy and unhealthy thresholds.
         package var isUp: Bool
         /// Whether the latest check succeeded.
         package var lastCheckPassed: Bool
@@ -16,7 +16,7 @@ package enum HealthRule {
             self.lastCheckPassed = lastCheckPassed
         }
 
-        /// Whether the latest check agrees with the thresholds.
+        /// Whether the latest health check's result agrees with ``isUp``.
         package var isSettled: Bool { isUp == lastCheckPassed }
     }
 

@@ -35,7 +35,8 @@ package struct OverloadDetector: Sendable {
             self.hasSucceededSinceCheck ? 0 : UInt8(clamping: Int(self.consecutiveFailures) + failedRequests)
         self.isOverloaded =
             switch timeout {
-            // A host that is switched off looks like a full accept queue, so only a new success counts.
+            // A connect timeout may mean a powered-off host or a full accept queue, so only a recent successful request
+            // indicates overload.
             case .connect: self.hasSucceededSinceCheck
             // Requests may take longer than the check interval, so the absence of a new success proves nothing.
             case .response: self.hasEverSucceeded && self.consecutiveFailures < Self.failureLimit

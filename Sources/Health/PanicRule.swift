@@ -1,10 +1,10 @@
-/// Decides when so much of a pool is down that its health checks are ignored and all of it is used.
+/// The panic threshold: when too many of a pool's backends are down, health checks are ignored and all backends get
+/// traffic.
 ///
-/// Off by default: a client is better served by a 503 than by a backend that is known to fail. The rule is for pools whose checks
-/// may fail everywhere at once for a reason that does not affect requests, and for pools whose load a few backends cannot carry
-/// alone.
+/// Off by default, since a 503 serves a client better than a backend that is known to fail. It suits pools whose checks
+/// may all fail for a reason that does not affect requests, or whose load a few backends cannot carry.
 package struct PanicRule: Sendable, Equatable {
-    /// The percentage of the pool that may be down before all of it is used, 0 to 100; nil for off.
+    /// The percentage of down backends (0 to 100) above which all backends get traffic, or nil to disable panic mode.
     package var threshold: Int?
 
     package init(threshold: Int? = nil) {

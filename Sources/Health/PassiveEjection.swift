@@ -55,9 +55,9 @@ package struct PassiveEjection: Sendable, Equatable {
     private var ejectionCount = 0
     /// The start of the current period without ejections.
     private var lastEjectionEndedAt = Duration.zero
-    /// Whether a successful check ends the present ejection.
+    /// Whether a passing active health check ends the current ejection early.
     private var endsWithCheck = false
-    /// When a check last ended an ejection.
+    /// When a passing active health check last ended an ejection.
     private var restoredByCheckAt: Duration?
 
     package init() {}
@@ -95,7 +95,7 @@ package struct PassiveEjection: Sendable, Equatable {
         return .ejected(until: now + duration)
     }
 
-    /// A check has succeeded; returns whether that ended an ejection.
+    /// Handles a passing active health check and returns whether it ended an ejection.
     package mutating func checkSucceeded(now: Duration) -> Bool {
         guard isActive, endsWithCheck else { return false }
         restoredByCheckAt = now

@@ -4,11 +4,14 @@
 /// nodes of the cluster (``ClusterHealthState/upSince``), so all give the backend the same share at the same time. Otherwise a node
 /// that learned of it late, or joined, would send more or less than the others.
 package struct SlowStartRamp: Sendable, Equatable {
-    /// The smallest share: enough work to warm up a backend, and to notice if it fails.
+    /// The minimum weight multiplier during slow start, which is enough traffic to warm up a backend and detect
+    /// failures.
     package static let minFactor = 0.1
-    /// The most steps of a ramp: a step of 2 % is less than the unevenness of balancing anyway.
+    /// The maximum number of weight updates during slow start.
+    ///
+    /// Steps below 2 % would be lost in normal load imbalance.
     private static let maxSteps = 50
-    /// The shortest step: after each one all event loops must read a new table.
+    /// The minimum interval between slow start weight updates, since each publishes a new table to all event loops.
     private static let minStepInterval = Duration.milliseconds(200)
 
     /// How long the ramp takes, above 0.
@@ -31,7 +34,7 @@ package struct SlowStartRamp: Sendable, Equatable {
     /// Nil once the ramp is over.
     package func nextStep(upSince: Duration?, now: Duration) -> Duration? {
         guard let upSince, window > .zero else { return nil }
-        // A time that is not before `now` can come from another node's clock; it must not keep the ramp from ending.
+        // `upSince` may be in the future if it came from another node's clock, so clamp it to let slow start finish.
         let start = min(upSince, now)
         let end = start + window
         guard now < end else { return nil }

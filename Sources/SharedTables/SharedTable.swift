@@ -53,7 +53,7 @@ package final class SharedTable: Sendable {
     /// The total number of writes, or 0 if the table has always been empty.
     package var writeCount: UInt64 { changeCount.load(ordering: .relaxed) }
 
-    /// The entry for a key, even if it has ended.
+    /// The entry for a key, even if it is no longer valid.
     package subscript(key: SharedTableKey) -> SharedTableEntry? {
         writeCount == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.entry }
     }
@@ -77,7 +77,7 @@ package final class SharedTable: Sendable {
             return entry
         }
         guard let made else { return nil }
-        // Members pull any change dropped here through their cursors.
+        // If the send queue is full, the change is not pushed. Peers fetch it later when they pull from this table.
         unsentRecords.withLock { if $0.count < 8_192 { $0.append(SharedTableRecord(key, made)) } }
         signalUpdate()
         return made
@@ -111,7 +111,7 @@ package final class SharedTable: Sendable {
             entry.content.count - (contents.slots.updateValue(slot, forKey: key)?.entry.content.count ?? 0)
     }
 
-    /// Evicts the eighth of the entries that end soonest.
+    /// Evicts one eighth of a shard's entries, choosing those whose validity ends soonest.
     private static func evict(in contents: inout Contents) {
         let all = contents.slots.map {
             (key: $0.key, rank: $0.value.entry.end >> 1 | ($0.value.entry.isEvictedLast ? 1 << 63 : 0))
@@ -155,7 +155,7 @@ package final class SharedTable: Sendable {
         return count
     }
 
-    /// The entries that were stored after a cursor, in their order.
+    /// Returns the next page of entries written after the cursor's position, in write order.
     package func page(after cursor: SharedTableCursor) -> SharedTablePage {
         let (first, last) = (cursor.tableID == tableID ? cursor.lastSequenceNumber : 0, writeCount)
         var found: [(key: SharedTableKey, change: UInt64, size: Int)] = []

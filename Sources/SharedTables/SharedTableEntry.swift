@@ -30,7 +30,7 @@ package struct SharedTableEntry: Sendable, Equatable {
     package var end: UInt64
     /// When the entry is deleted.
     package var expiry: UInt64
-    /// A value that can be read without parsing the content.
+    /// A small integer stored next to ``content``, so that it can be read without decoding the content.
     package var inlineValue: UInt32 = 0
     /// Whether a full table evicts all other entries first.
     package var isEvictedLast = false
@@ -38,9 +38,9 @@ package struct SharedTableEntry: Sendable, Equatable {
 
     package init(time: UInt64, end: UInt64, expiry: UInt64) { (self.time, self.end, self.expiry) = (time, end, expiry) }
 
-    /// Whether this entry wins over another.
+    /// Whether this entry supersedes `other` for the same key.
     ///
-    /// The order is the same on all members.
+    /// All members resolve the conflict identically.
     func replaces(_ other: Self) -> Bool {
         let (own, others) = ((time, end, expiry, inlineValue), (other.time, other.end, other.expiry, other.inlineValue))
         return own == others ? other.content.lexicographicallyPrecedes(content) : own > others
@@ -69,7 +69,7 @@ package struct SharedTableRecord: Packable, Sendable, Equatable {
 
 /// How far a member has read another member's table.
 package struct SharedTableCursor: Packable, Sendable, Equatable {
-    /// Distinguishes the table from that of an earlier process.
+    /// A random ID of the peer's table, used to detect that the peer has restarted.
     var tableID: UInt64 = 0
     /// The number of the last change that was read.
     var lastSequenceNumber: UInt64 = 0

@@ -37,7 +37,7 @@ struct LookupTests {
         let two = try self.node("two", seeds: seeds, asking: names)
         try await two.start()
         try await withNodes([one, two]) {
-            try await two.log.until("cannot look up a seed", "seed.example", "unknown")
+            try await two.log.until("cannot resolve cluster seed", "seed.example", "unknown")
             // The name resolves to a socket that never responds.
             let wrong = PeerAddress(nobody.address)
             names.change { $0["seed.example"] = wrong }

@@ -71,7 +71,7 @@ struct SeedTests {
         let node = try TestNode("one", seeds: [ClusterSettings.Seed(host: "no.such.host.invalid", port: 7_946)])
         try await node.start()
         try await withNodes([node]) {
-            try await node.log.until("cannot look up a seed")
+            try await node.log.until("cannot resolve cluster seed")
             try await node.observed.until { $0.view != nil }
             #expect(node.observed.value.joins == 0)
             let sent = await node.service.report().traffic.filter { $0.direction == .out }

@@ -16,7 +16,7 @@
 /// nodes overshot by at most 2 and by 0.1 to 0.3 on average, and 10 nodes by at most 9 and by 0.3 to 0.6. With 10 % of
 /// reports lost, the overshoot was up to 20 of 100.
 package struct ClusterConnectionLimit: Sendable {
-    /// This node's last two reports about the backend.
+    /// The last two in-flight counts that this node reported to its peers for the backend.
     private var reported: (last: Int, before: Int) = (0, 0)
 
     package init() {}
@@ -35,7 +35,7 @@ package struct ClusterConnectionLimit: Sendable {
     ///   - isKnown: Whether the peers' counts are known. If not, each node gets an equal share.
     /// - Returns: At least 0, and at least 1 if a slot is free.
     package func limit(max: Int, others: Int, nodes: Int, isKnown: Bool) -> Int {
-        // Members that drain are not counted as nodes here, but still hold exchanges.
+        // Draining members are not included in `nodes`, but their in-flight requests still count towards the limit.
         guard nodes > 1 else { return Swift.max(0, max - others) }
         guard isKnown else { return (max + nodes - 1) / nodes }
         let own = min(reported.last, reported.before)

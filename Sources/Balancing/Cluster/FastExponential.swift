@@ -9,7 +9,7 @@ func exponential(_ powers: SIMD8<Float>) -> SIMD8<Float> {
     // Adding 1.5 * 2^23 leaves the nearest integer in the lowest bits.
     let shifted = scaled + 12_582_912
     let fraction = (scaled - (shifted - 12_582_912)) * 0.693_147_18
-    // 1/2, 1/6, 1/24 and so on.
+    // The Taylor series coefficients are 1/n!: 1/2, 1/6, 1/24 and so on.
     var series = fraction * 0.001_388_889 + 0.008_333_333
     series = series * fraction + 0.041_666_668
     series = series * fraction + 0.166_666_67

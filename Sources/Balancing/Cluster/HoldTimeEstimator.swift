@@ -16,9 +16,10 @@ struct HoldTimeEstimator: Sendable {
     private var holdTimeSums: [SIMD8<Float>]
     private var counts: [SIMD8<Float>]
 
-    /// The weight of one exchange in the new mean.
+    /// The weight of each new request duration in the exponential moving average.
     private static let sampleWeight: Float = 0.01
-    /// The number of exchanges with the pool's mean hold time that are added to each backend's record.
+    /// The number of virtual samples of the pool's mean duration added to each backend's estimate, to smooth sparse
+    /// data.
     private static let priorSampleCount: Float = 5
     /// The decay factor applied to the sums on each update.
     private static let decay: Float = 0.9
@@ -48,7 +49,9 @@ struct HoldTimeEstimator: Sendable {
         counts[position / 8][position % 8] += number
     }
 
-    /// Computes the backends' rates again; called every 250 ms.
+    /// Recomputes each backend's request completion rate.
+    ///
+    /// Called every 250 ms.
     mutating func update() {
         guard meanSeconds > 0 else { return }
         for number in completionRates.indices {

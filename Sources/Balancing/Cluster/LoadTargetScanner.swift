@@ -2,19 +2,21 @@ import Base
 
 /// A table's backends in SIMD blocks of eight, in ``SharedLoadTargets`` order, for scoring against their targets.
 struct LoadTargetScanner: Sendable {
-    /// The most vectors that one pick examines: among 256 backends there is one as good as the best of a thousand.
+    /// The maximum number of eight-backend blocks scanned per pick.
+    ///
+    /// The best of 256 backends is about as good as the best of 1,000.
     private static let maxScannedBlocks = 32
 
     private struct Block: Sendable {
         let slots: BackendSlotBlock
-        /// 0 for backends that take new work, infinite for all other lanes.
+        /// A score offset per SIMD lane: 0 for a backend that accepts new requests, infinity otherwise.
         var bias = SIMD8<Float>(repeating: .infinity)
         /// Mixed into a pick's random bits, so that its draws differ from block to block.
         var salt: SIMD8<UInt16>
     }
 
     private let blocks: [Block]
-    /// The blocks of each tier.
+    /// The ranges of blocks that hold the local-zone (near) and remote-zone (far) backends.
     private let tiers: (near: Range<Int>, far: Range<Int>)
     private let hasLimits: Bool
 
@@ -66,7 +68,7 @@ struct LoadTargetScanner: Sendable {
 
     /// The least score so far and the block it was found in.
     private struct BestCandidate {
-        /// The random bits that all draws of this pick are made from.
+        /// The random bits from which all tie-breakers of this backend selection are derived.
         let bits: SIMD8<UInt16>
         var score = Float.infinity
         var scores = SIMD8<Float>(repeating: .infinity)

@@ -15,7 +15,7 @@ extension WaterFilling {
 
 /// The other live members' load reports for one pool.
 struct PeerLoads: Sendable {
-    /// One member's latest numbers.
+    /// One peer's latest load report for the pool.
     private struct Entry: Sendable {
         let name: String
         /// In-flight counts by position in the ``ZoneTierLayout``; empty before the first report.
@@ -31,7 +31,7 @@ struct PeerLoads: Sendable {
     ///
     /// A `Float` represents every integer up to it exactly.
     private static let maxCount = 1 << 24
-    /// The highest rate that is accepted.
+    /// The highest request rate per second accepted in a peer's load report.
     private static let maxRate = 1e9
 
     private var entries: [Entry] = []

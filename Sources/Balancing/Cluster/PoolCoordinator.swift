@@ -12,11 +12,11 @@
 ///     pool.refresh(now: now)                                                // every 5 to 20 ms
 ///
 /// while loops pick with ``PickTable/acquire(key:random:tried:)`` and end exchanges with
-/// ``BackendLoad/end(nanoseconds:isFailure:)``, from which hold times and arrival rates follow.
+/// ``BackendLoad/recordCompletion(nanoseconds:isFailure:)``, from which hold times and arrival rates follow.
 package struct PoolCoordinator: Sendable {
     /// The targets and limits that this pool's ``PickTable`` reads.
     package let loadTargets: SharedLoadTargets
-    /// The state of the algorithm.
+    /// The estimator that computes each backend's target share from the cluster's load reports.
     package private(set) var policy: WaterFilling
     private var backends: [PickTable.Backend]
     private var limits: [ClusterConnectionLimit]
@@ -26,7 +26,8 @@ package struct PoolCoordinator: Sendable {
     private var lastTotals: [BackendLoad.Totals]
     /// The total number of picks as of the last report.
     private var picksAtLastReport: Int
-    /// Whether this node had nothing in flight at the last refresh, and nothing had ended since the previous one.
+    /// Whether the pool had no local requests in flight at the last refresh, and none had completed since the one
+    /// before.
     package private(set) var isIdle = true
     private var hadWork = false
 
@@ -116,7 +117,7 @@ package struct PoolCoordinator: Sendable {
     @discardableResult
     package mutating func receive(_ report: WaterFilling.Report, from member: String, now: Duration) -> Bool {
         policy.receive(report, from: member, now: now)
-        // The first report makes the targets usable, so it is applied at once.
+        // Refresh immediately on the first peer report, since it enables cluster-aware balancing.
         let hasMoreRoom = !policy.isCoordinated && refresh(now: now)
         return writeLimits() || hasMoreRoom
     }

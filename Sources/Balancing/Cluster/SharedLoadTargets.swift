@@ -41,10 +41,10 @@ package final class SharedLoadTargets: Sendable {
 
     package var count: Int { layout.positions.count }
 
-    /// The values for one group of eight backends.
+    /// Returns the load targets and limits for one block of eight backends.
     func block(_ number: Int) -> PackedLoadTargets { reader.block(number) }
 
-    /// Sets whether picks follow the targets, and the number of nodes among which ties are drawn.
+    /// Sets whether backend selection uses the cluster load targets, and the node count used for tie-breaking.
     func write(isCoordinated: Bool, nodeCount: Int) {
         words[1].store(UInt64((1 / Float(max(1, nodeCount))).bitPattern), ordering: .relaxed)
         words[0].store(isCoordinated ? 1 : 0, ordering: .relaxed)
@@ -71,13 +71,13 @@ struct LoadTargetsReader: @unchecked Sendable {
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
     fileprivate let positions: UnsafeMutablePointer<Int32>
 
-    /// Whether picks follow the targets.
+    /// Whether backend selection uses the cluster load targets instead of only local in-flight counts.
     var isCoordinated: Bool { words.pointee.load(ordering: .relaxed) != 0 }
 
     /// The range of the random part of a tie-breaker: 1 / live nodes.
     var tieBreakJitter: Float { Float(bitPattern: UInt32(truncatingIfNeeded: words[1].load(ordering: .relaxed))) }
 
-    /// The values for one group of eight backends.
+    /// Returns the load targets and limits for one block of eight backends.
     @inline(__always)
     func block(_ number: Int) -> PackedLoadTargets {
         PackedLoadTargets(words: words + PackedLoadTargets.size * (1 + number))
@@ -96,7 +96,7 @@ struct LoadTargetsReader: @unchecked Sendable {
     }
 }
 
-/// The values for eight backends, packed two per word.
+/// The load targets, tie-breakers, limits and peer counts of eight backends, packed two values per word.
 ///
 /// Valid only for the lifetime of its ``SharedLoadTargets``.
 struct PackedLoadTargets: @unchecked Sendable {
@@ -111,7 +111,7 @@ struct PackedLoadTargets: @unchecked Sendable {
         get { unsafeBitCast(load(0), to: SIMD8<Float>.self) }
     }
 
-    /// This node's base tie value for each backend: ``TieBreaker/tie(_:)`` of rank / nodes.
+    /// This node's base tie value for each backend: ``TieBreaker/tieBreakValue(_:)`` of rank / nodes.
     var tieBreakers: SIMD8<Float> {
         @inline(__always)
         get { unsafeBitCast(load(4), to: SIMD8<Float>.self) }

@@ -6,13 +6,13 @@
 ///
 /// It is updated every 250 ms, and older outcomes decay by 10 % each time. With little traffic it stays near 1.
 package struct SuccessRateWeightFactor: Sendable, Equatable {
-    /// The smallest factor: enough work to notice that a backend recovers.
+    /// The minimum weight factor, which leaves a failing backend enough traffic to detect its recovery.
     package static let minimum: Float = 0.05
     /// Successes that are added to every backend's record, so that a few failures have little effect.
     private static let priorSuccesses: Float = 20
-    /// The weight of earlier outcomes after each tick.
+    /// The decay factor applied to the success and failure counts on each update.
     private static let decay: Float = 0.9
-    /// Factors are rounded to steps, so that not every failure leads to a new table.
+    /// The granularity of the weight factor, so that not every failure rebuilds the ``PickTable``.
     private static let step: Float = 0.05
 
     private var successes: Float = 0

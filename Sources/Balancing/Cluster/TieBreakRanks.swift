@@ -21,16 +21,16 @@ struct TieBreakRanks: Sendable {
         self.backendNameHashes = backendNameHashes.map { XXH64.hash($0, seed: Self.seed) }
     }
 
-    /// The duration of a rotation.
+    /// How long the tie-break ranks stay fixed before they are reshuffled.
     ///
-    /// After each change a node prefers backends that still serve other nodes' requests, so a rotation should outlast a
-    /// request. Short requests allow short rotations, which spread a light load sooner.
+    /// After a reshuffle a node prefers backends that still serve other nodes' requests, so the period should outlast a
+    /// request. Short requests allow a short period, which spreads a light load sooner.
     static func rotationMilliseconds(meanHoldSeconds: Float) -> UInt64 { meanHoldSeconds < 0.05 ? 100 : 2_000 }
 
     /// The number of comparisons needed to recompute the ranks.
     var comparisonCount: Int { peerNameHashes.count * backendNameHashes.count }
 
-    /// This node's rank at each backend in a rotation, from 0 to the number of peers.
+    /// This node's tie-break rank for each backend in the given reshuffle period, from 0 to the number of peers.
     func ranks(rotation: UInt64) -> [Int] {
         let shift = rotation == 0 ? 0 : HashMixer.mix(rotation)
         return backendNameHashes.map { backend in

@@ -5,7 +5,7 @@
 /// win only half as often as it should. For uniform `u`, `u / (3 - 2u)` is accurate to a few percent and costs one
 /// division. It is monotonic, so among equal targets the order of `u` decides.
 enum TieBreaker {
-    /// Maps a uniform value from 0 to 1 to a tie value.
+    /// Maps a uniform random value from 0 to 1 to the tie-breaker that is added to a backend's in-flight count.
     static func tie(_ uniform: Float) -> Float { uniform / (3 - 2 * uniform) }
 
     /// Computes the tie value for `u + added` from the one for `u`.

@@ -18,7 +18,7 @@
 /// A value for each pool, and all of it by one thread; ``PoolCoordinator`` does so for a ``PickTable``.
 ///
 /// - **Assign, complete**: count what is in flight at each backend; record the duration of each exchange with
-///   ``recordHold(backend:seconds:count:)``.
+///   ``recordDuration(backend:seconds:count:)``.
 /// - **Publish**, every gossip interval: send ``publish(own:arrivals:now:)`` to all other members.
 /// - **Receive**: give what comes to ``receive(_:from:now:)``. What a report does not name is taken as unchanged.
 /// - **Members**: set the live members by ``setMembers(_:)``; the reports of all others are dropped.
@@ -33,14 +33,15 @@ package struct WaterFilling: Sendable {
     package struct Constants: Sendable, Equatable {
         /// The multiplier for the work that peers are estimated to have sent since their last report.
         package var unreportedFactor: Float = 1.5
-        /// Added to a report's age for that estimate; half a gossip interval by default.
+        /// Added to a peer report's age when estimating the load sent since then; half a gossip interval by default.
         ///
-        /// Without it, nodes that all report at the same moment send the little work that each has to the same few backends: with
-        /// 50 such nodes the unevenness (max/mean in flight) was 1.57, with it 1.25; in other cases it does no harm.
+        /// Without it, nodes that report at the same moment send their few requests to the same backends. With 50 such
+        /// nodes the imbalance (max/mean in flight) was 1.57 without it and 1.25 with it; in other cases it does no
+        /// harm.
         package var unreportedLead = Duration.milliseconds(50)
-        /// The work that is distributed in addition to what is in flight.
+        /// The number of requests added to the in-flight total when computing the target shares.
         package var extraLoad: Float = 1
-        /// The interval between hold time updates.
+        /// The interval between updates of the estimated request durations.
         package var holdTimeUpdateInterval = Duration.milliseconds(250)
         /// The time over which arrival rates are smoothed.
         package var rateWindow = Duration.seconds(1)
@@ -50,7 +51,7 @@ package struct WaterFilling: Sendable {
         package init() {}
     }
 
-    /// A node's report to the others about one pool.
+    /// The in-flight counts and request rate that a node reports to its peers for one pool.
     package struct Report: Sendable, Equatable {
         /// The reporting node's in-flight count at one backend.
         package struct Count: Sendable, Equatable {
@@ -79,12 +80,12 @@ package struct WaterFilling: Sendable {
     let constants: Constants
     private let backendNames: [String]
     private let nodeName: String
-    /// Effective weights, 0 for backends that take nothing.
+    /// The effective backend weights, with 0 for backends that accept no new requests.
     private var weights: [SIMD8<Float>]
     private var holdTimes: HoldTimeEstimator
     private var holdTimesUpdatedAt: Duration?
     private var peerLoads: PeerLoads
-    /// The peers' estimated in-flight counts (R), as of `advancedAt`.
+    /// The peers' estimated in-flight counts (R), as of `lastDecayedAt`.
     private var remoteInFlight: [SIMD8<Float>]
     private var advancedAt: Duration = .zero
     /// Each backend's existing load (R + a in the formulas above), stored so that a refresh does not allocate.
@@ -99,7 +100,8 @@ package struct WaterFilling: Sendable {
     package private(set) var nodeCount = 1
     /// This node's rank at each backend (``TieBreakRanks``), by configured index.
     package private(set) var tieBreakRanks: [Int]
-    /// Whether to follow the targets: there are other members, and at least one has reported its counts recently.
+    /// Whether backend selection uses the cluster load targets, which requires a recent load report from at least one
+    /// peer.
     package private(set) var isCoordinated = false
 
     /// Creates the state for a node with no known peers.
@@ -146,12 +148,12 @@ package struct WaterFilling: Sendable {
         recomputePeerEstimate()
     }
 
-    /// The most comparisons that a rotation may cost.
+    /// The limit on peers times backends above which the tie-break ranks are no longer reshuffled periodically.
     ///
     /// In larger setups, randomness alone evens out the load.
     private static let maxRotationCost = 4_096
 
-    /// Recomputes the ranks if a new rotation has begun, and returns whether it did.
+    /// Reshuffles the tie-break ranks if their period has elapsed, and returns whether it did.
     mutating func rotateRanks(wallClockMilliseconds: UInt64) -> Bool {
         let number = wallClockMilliseconds / TieBreakRanks.rotationMilliseconds(meanHoldSeconds: holdTimes.meanSeconds)
         guard number != rotation, nodeCount > 1, ranking.comparisonCount <= Self.maxRotationCost else { return false }
@@ -265,7 +267,7 @@ package struct WaterFilling: Sendable {
     }
 
     var targetVectors: [SIMD8<Float>] { targetShares }
-    /// The peers' estimated in-flight counts, by position.
+    /// The peers' estimated in-flight counts as SIMD vectors in ``ZoneTierLayout`` order.
     var remoteInFlightVectors: [SIMD8<Float>] { remoteInFlight }
 
     /// Decays the peers' estimated in-flight counts by the elapsed time.

@@ -1,7 +1,8 @@
-/// Distributes new work over backends that already have some, like water poured into vessels.
+/// Distributes new load over backends so that the least loaded reach an equal load per weight (water-filling
+/// algorithm).
 ///
-/// A backend of weight `w` that holds `h` is a vessel of width `w` filled to `h / w`. The mass fills the lowest vessels to
-/// one level; those that stand above it get nothing.
+/// A backend of weight `w` with load `h` is a vessel of width `w` filled to `h / w`. The new load fills the lowest
+/// vessels to one level, and those above it get nothing.
 enum WaterFillingSolver {
     /// Finds the level at which `max(0, weight * level - held)` sums to `mass`.
     ///

@@ -7,7 +7,7 @@ struct ZoneTierLayout: Sendable, Equatable {
     let positions: [Int]
     /// The configured index at each position, or -1 for padding.
     let indices: [Int]
-    /// The vectors of each tier: one or two ranges.
+    /// The range of SIMD vectors for the local-zone backends and, if there are any, for the remote-zone backends.
     let tiers: [Range<Int>]
 
     /// Creates a layout from whether each backend, in configured order, is in the near tier.

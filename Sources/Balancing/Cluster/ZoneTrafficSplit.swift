@@ -5,18 +5,19 @@
 /// the far tier by weight. Backends that are down, ejected, draining or at reduced weight lower the usable share. If
 /// the chosen tier is full, the other one serves.
 package struct ZoneTrafficSplit: Sendable, Equatable {
-    /// How much of the near tier's lost weight its remaining backends make up for before the far tier helps.
+    /// Envoy's overprovisioning factor: the local zone's usable share of weight is multiplied by it before traffic
+    /// spills to other zones.
     package static let overprovisioning: Float = 1.4
 
-    /// Returns ``PickTable/Backend/isNear`` for each backend zone.
+    /// Returns ``PickTable/Backend/isInLocalZone`` for each backend zone.
     ///
-    /// All are near if the node's zone is nil, empty or has no backend.
+    /// All backends count as local if the node's zone is nil, empty or has no backend.
     package static func isNear(zones: [String?], localZone: String?) -> [Bool] {
         guard let localZone, !localZone.isEmpty, zones.contains(localZone) else { return zones.map { _ in true } }
         return zones.map { $0 == localZone }
     }
 
-    /// The share of requests that are offered to the near tier first, 0 to 1.
+    /// The share of requests that try backends in this node's zone first, from 0 to 1.
     package let localZoneShare: Float
 
     /// Computes the split from the current state of all backends.

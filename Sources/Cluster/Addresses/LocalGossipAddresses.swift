@@ -102,7 +102,7 @@ struct LocalGossipAddresses: Sendable {
     func preferringPrevious(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
         let isLost = before.isLost(among: hostAddresses)
         let first = (isLost ? self.advertised.isLoopback : self.reason <= before.reason) ? before : self
-        // The second address must be of the other IP version than the first.
+        // The secondary advertised address must have a different IP version from the primary one.
         let kept = [before.secondary, before.advertised].compactMap { $0 }.filter { hostAddresses.contains($0.bytes) }
         return LocalGossipAddresses(
             bound: self.bound,
@@ -112,7 +112,8 @@ struct LocalGossipAddresses: Sendable {
         )
     }
 
-    /// Whether the host has lost the first address, or it is a loopback address, which other hosts cannot reach.
+    /// Whether the primary advertised address is no longer assigned to this host, or is loopback and so unreachable
+    /// from other hosts.
     func isLost(among hostAddresses: Set<[UInt8]>) -> Bool {
         self.advertised.isLoopback || !hostAddresses.isEmpty && !hostAddresses.contains(self.advertised.bytes)
     }

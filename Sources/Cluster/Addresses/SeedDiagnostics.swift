@@ -16,7 +16,7 @@ struct SeedDiagnostics {
         case timedOut
         /// The service at this address is not an Apus node.
         case notApus
-        /// All its addresses are of an IP version that this node's socket does not have.
+        /// The seed has only IPv6 addresses while this node's socket supports only IPv4, or the reverse.
         case ipVersionMismatch
 
         /// The problem that a dropped packet or frame indicates about its sender, if any.
@@ -72,7 +72,7 @@ struct SeedDiagnostics {
 }
 
 extension SeedDiagnostics.Problem {
-    /// The machine-readable name.
+    /// The machine-readable name of the seed problem.
     var name: String {
         switch self {
         case .noResponse: "unanswered"
@@ -85,7 +85,7 @@ extension SeedDiagnostics.Problem {
         }
     }
 
-    /// The problem and its remedy.
+    /// A description of the seed problem and how to fix it, shown after the seed's name.
     var message: String {
         switch self {
         case .noResponse:
@@ -95,7 +95,7 @@ extension SeedDiagnostics.Problem {
         case .unreachable: "cannot be reached over TCP: start it, or open its port for UDP and TCP"
         case .timedOut: "accepts connections but does not respond: correct its port in cluster.join, or restart it"
         case .notApus: "is not an Apus node: correct its address in cluster.join"
-        case .ipVersionMismatch: "has only addresses of the other IP version: set cluster.address to [::] with its port"
+        case .ipVersionMismatch: "is unreachable (IPv4/IPv6 mismatch): set cluster.address to [::]:PORT"
         }
     }
 }

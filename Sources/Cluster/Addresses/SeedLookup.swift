@@ -7,7 +7,7 @@ import NIOPosix
 /// A lookup cannot be cancelled and may outlive the node. Results after ``close()`` are dropped, since the event loop
 /// may have shut down.
 final class SeedLookup: Sendable {
-    /// The lookup function and its timing.
+    /// The DNS resolver function for seeds and the intervals at which it is called.
     struct Options: Sendable {
         /// The normal interval between lookups.
         var interval = Duration.seconds(30)
@@ -15,7 +15,7 @@ final class SeedLookup: Sendable {
         var retryInterval = Duration.seconds(3)
         /// How long a seed must keep failing before it is reported, since other nodes may still be starting.
         var gracePeriod = Duration.seconds(10)
-        /// Performs the lookup; blocks.
+        /// Resolves the seeds' host names, blocking the calling thread.
         var resolve: @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult = { SeedTable.lookUp($0) }
     }
 

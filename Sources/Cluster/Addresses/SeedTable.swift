@@ -6,7 +6,7 @@ import Gossip
 struct SeedTable: Sendable {
     /// The result of looking up all seeds.
     struct LookupResult: Sendable {
-        /// For each seed its addresses, or why there are none.
+        /// The resolved addresses or the DNS error for each seed.
         var addresses: [Result<[PeerAddress], HostLookup.Failure>]
         var hostAddresses: Set<[UInt8]>
     }
@@ -24,7 +24,7 @@ struct SeedTable: Sendable {
     /// runner sends nothing to it.
     static let placeholderAddress = PeerAddress(bytes: [0, 0, 0, 0], port: 1)
 
-    /// The most addresses of one name that are used.
+    /// The maximum number of resolved addresses used per seed host name.
     private static let maxAddresses = 64
 
     private let seeds: [ClusterSettings.Seed]
@@ -33,7 +33,9 @@ struct SeedTable: Sendable {
     private var failures: [Failure?]
     /// The addresses of this host's interfaces, as of the last lookup.
     private(set) var hostAddresses: Set<[UInt8]> = []
-    /// Seeds' addresses that this host has had: they still count as its own while their interface is down.
+    /// Seed IP addresses that have been assigned to this host.
+    ///
+    /// They still count as local while their interface is down.
     private var localSeeds: Set<[UInt8]> = []
 
     init(_ seeds: [ClusterSettings.Seed]) {

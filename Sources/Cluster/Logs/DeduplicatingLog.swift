@@ -27,7 +27,7 @@ struct DeduplicatingLog {
         case seedsUnreachable
         /// Overrides could not be saved.
         case persistence
-        /// The node starts again with a later epoch, or cannot.
+        /// Gossip restarted with a later epoch, or could not because no later epoch is valid.
         case epochChange
         case socket
     }
@@ -68,7 +68,7 @@ struct DeduplicatingLog {
         self.lines[kind] = Line(loggedAt: now, lastOccurredAt: now, message: message, metadata: metadata)
     }
 
-    /// Logs that overrides could not be written, for this reason.
+    /// Logs a failure to save backend overrides to disk.
     mutating func logSaveFailure(_ reason: String, now: Duration) {
         self.write(
             .persistence,
@@ -88,7 +88,9 @@ struct DeduplicatingLog {
         }
     }
 
-    /// The kind to count a message as: without its source, if too many sources are logged separately.
+    /// The key under which a log message is deduplicated.
+    ///
+    /// It omits the source address once ``maxSources`` is reached.
     private func deduplicationKey(_ kind: Kind) -> Kind {
         guard case .dropped(let dropReason, let transport, _) = kind, self.lines[kind] == nil else { return kind }
         let sources = self.lines.keys.count { if case .dropped = $0 { true } else { false } }

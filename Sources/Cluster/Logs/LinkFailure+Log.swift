@@ -24,7 +24,7 @@ extension LinkFailure {
             """
         case .ipVersionMismatch:
             """
-            this node cannot send to a member, which has only addresses of the other IP version: on hosts with IPv4 and IPv6 set \
+            this node cannot send to a member because of an IPv4/IPv6 mismatch: on dual-stack hosts set \
             cluster.address to [::]:7946, and give each host an address that the others can use
             """
         }
@@ -35,7 +35,7 @@ extension LinkFailure {
         switch self {
         case .tcpBlocked: "this node can connect to the members over TCP again"
         case .largePacketsLost: "full-size packets reach all members again"
-        case .ipVersionMismatch: "this node can send to all members again"
+        case .ipVersionMismatch: "this node can send to all members again: IPv4/IPv6 mismatch resolved"
         }
     }
 }

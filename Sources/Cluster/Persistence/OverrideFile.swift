@@ -22,7 +22,9 @@ struct OverrideFile: Sendable {
         var status = Status.missing(others: [])
     }
 
-    /// The most files of other nodes that are read; there is one for each name under which a node made overrides.
+    /// The maximum number of other nodes' override files to read.
+    ///
+    /// There is one per node name that has saved overrides.
     private static let maxAdoptedFiles = 100
     private static let suffix = ".txt"
 
@@ -45,7 +47,7 @@ struct OverrideFile: Sendable {
         do throws(FileReadError) {
             let bytes = try FileContents(path: self.path, maxSize: OverrideFileContents.maxSize).bytes
             guard bytes.count <= OverrideFileContents.maxSize else {
-                return LoadResult(status: .unreadable("it is larger than \(OverrideFileContents.maxSize >> 20) MiB"))
+                return LoadResult(status: .unreadable("file exceeds \(OverrideFileContents.maxSize >> 20) MiB"))
             }
             return self.parse(bytes)
         } catch {
@@ -58,7 +60,7 @@ struct OverrideFile: Sendable {
     ///
     /// `isWriteProtected` prevents overwriting an existing file that could not be read.
     func write(_ contents: OverrideFileContents, isWriteProtected: Bool) -> String? {
-        // Refuses if the file is there, or if that cannot be determined.
+        // Do not overwrite a write-protected file that exists or may exist.
         if isWriteProtected, access(self.path, F_OK) == 0 || errno != ENOENT {
             return "\(self.path): not overwriting an unreadable file; fix or remove it and restart the node"
         }
@@ -77,7 +79,7 @@ struct OverrideFile: Sendable {
             switch error {
             case .newerFormat: return LoadResult(status: .unreadable("written by a newer release"))
             case .damaged:
-                // Kept for an operator to examine, since the file will be written again.
+                // Move the corrupt file aside for inspection, since the next save would overwrite it.
                 let path = self.path + ".damaged"
                 FileOperations.move(self.path, to: path)
                 return LoadResult(status: .damaged(movedTo: path))
@@ -95,7 +97,7 @@ struct OverrideFile: Sendable {
                     .bytes,
                 let other = try? OverrideFileContents(bytes, self.kind)
             else { continue }
-            // Of two overrides about one subject, the gossip machine chooses the more recent one.
+            // If several files override the same backend property, the gossip state machine keeps the newest value.
             contents.overrides += other.overrides
             let known = Set(contents.unknownLines)
             contents.unknownLines += other.unknownLines.filter { !known.contains($0) }

@@ -84,7 +84,9 @@ struct OverrideFileContents: Equatable, Sendable {
         return BackendOverride(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)
     }
 
-    /// A number, or nil for a dash; the outer optional is nil when it is neither.
+    /// Parses a number, or `-` as nil.
+    ///
+    /// The outer optional is nil if the text is invalid.
     private static func parseOptionalNumber<Value: FixedWidthInteger>(_ text: String, _: Value.Type) -> Value?? {
         if text == Self.dash { return .some(nil) }
         guard let value = Value(text) else { return nil }

@@ -53,6 +53,8 @@ final class OverridePersister: @unchecked Sendable {
     let eventLoop: any EventLoop
     /// The number of completed write attempts.
     private(set) var completedWriteCount = 0
+    /// The state of each override file.
+    ///
     /// Empty if persistence is disabled.
     private var entries: [Entry]
     private let lock: StateDirectoryLock?
@@ -153,7 +155,7 @@ final class OverridePersister: @unchecked Sendable {
         return promise.futureResult
     }
 
-    /// Completes when everything is written, or that has failed or taken too long; then releases the directory for other nodes.
+    /// Waits until pending writes finish, fail or time out, then releases the state directory lock.
     func close() -> EventLoopFuture<Void> {
         let pendingSaves = BackendOverride.Kind.allCases.map { self.whenSaved($0) }
         return EventLoopFuture.andAllComplete(pendingSaves, on: self.eventLoop).map { self.lock?.release() }

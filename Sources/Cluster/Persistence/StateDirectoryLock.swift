@@ -22,8 +22,8 @@ final class StateDirectoryLock: Sendable {
         let descriptor = open(self.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { return false }
         let isShared = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK
-        // Changes to a shared lock, so that other nodes can use the directory too. A node that tries at this very moment finds the
-        // directory used, which is correct.
+        // Downgrade to a shared lock so that other nodes can use the directory too. A node that checks during the
+        // downgrade correctly sees the directory as in use.
         _ = flock(descriptor, LOCK_SH | LOCK_NB)
         self.descriptor.withLock { $0 = descriptor }
         return isShared

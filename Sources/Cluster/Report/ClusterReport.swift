@@ -21,7 +21,7 @@ package struct ClusterReport: Sendable {
         package var inFlight: Int
         /// The member's open client connections from shared sockets, from its last load report.
         package var connections: Int
-        /// The member's last reported ``LoadReport/accepted``.
+        /// The member's last reported counter of accepted connections; see ``LoadReport/accepted``.
         package var accepted: Int
         /// The member's backend selections per second over all pools, from its last load report.
         package var requestsPerSecond: Double
@@ -31,7 +31,7 @@ package struct ClusterReport: Sendable {
 
     /// A problem with a seed that has not joined, or with a member whose traffic is partly blocked.
     package struct Problem: Sendable, Equatable {
-        /// The kind for a seed whose name does not resolve.
+        /// The ``kind`` value for a seed whose host name does not resolve.
         static let unresolvedNameKind = "unknown_name"
         /// All kinds of seed problem.
         package static let seedKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unresolvedNameKind]
@@ -48,7 +48,7 @@ package struct ClusterReport: Sendable {
     package var clusterName: String
     /// The ID of the sealing key, or nil in insecure mode.
     package var keyID: String?
-    /// Whether packets are not sealed.
+    /// Whether gossip traffic is neither encrypted nor authenticated.
     package var isInsecure: Bool { self.keyID == nil }
     /// Whether the node has joined the cluster.
     package var isJoined: Bool
@@ -62,9 +62,11 @@ package struct ClusterReport: Sendable {
     package var blockedMembers: [Problem]
     /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
     package var commonProtocol: UInt8
-    /// All members that are remembered, this node included, by name; empty before the service runs.
+    /// All known members, including this node, sorted by name.
+    ///
+    /// Empty before the service runs.
     package var members: [Member]
-    /// Active overrides, by subject.
+    /// The active backend overrides, sorted by pool, backend and property.
     package var overrides: [BackendOverride]
     /// Received and sent traffic since the start; always the same entries, in the same order.
     package var traffic: [TrafficCount]

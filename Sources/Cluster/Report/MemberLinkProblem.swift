@@ -34,7 +34,7 @@ enum MemberLinkProblem: String, CaseIterable {
         case .smallMTU:
             "does not receive full-size packets: raise the path MTU to \(address.displayString) to 1,280 bytes"
         case .ipVersionMismatch:
-            "has only addresses of the other IP version: set cluster.address to [::]:\(address.port)"
+            "is unreachable (IPv4/IPv6 mismatch): set cluster.address to [::]:\(address.port)"
         }
     }
 

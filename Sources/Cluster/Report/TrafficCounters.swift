@@ -56,7 +56,7 @@ struct TrafficCounters {
         var outcome: Outcome
     }
 
-    /// All combinations that can occur, in the order of reports.
+    /// All possible combinations of direction, transport and outcome, in reporting order.
     private static let keys: [Key] = TrafficCount.Transport.allCases.flatMap { transport in
         let incoming: [Outcome] =
             [.accepted, .rejected, .failed, .timeout] + PacketDropReason.allCases.map { .dropped($0) }

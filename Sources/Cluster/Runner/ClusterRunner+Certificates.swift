@@ -6,7 +6,7 @@ import NIOCore
 struct PendingCertificateRequest {
     /// The key pair that the response is encrypted for.
     let ephemeralKey: EphemeralSeal.Offer
-    /// Completed with the response; nil without one.
+    /// Completed with the member's certificate response, or with nil if none arrives.
     let promise: EventLoopPromise<[UInt8]?>
 }
 
@@ -15,7 +15,8 @@ struct PendingCertificateRequest {
 /// Inside the sealed transfer they are encrypted again for the requester alone. Recorded traffic thus stays unreadable
 /// even if the cluster key leaks later.
 extension ClusterRunner {
-    /// The timeout for a response; needed because a gossip machine that is replaced meanwhile forgets the request.
+    /// The timeout for a certificate request, which would never complete if the gossip state machine restarted
+    /// meanwhile.
     private static let certificateTimeout = TimeAmount.seconds(8)
 
     /// Whether private keys may be sent: not in an insecure cluster, where anybody can ask for them.

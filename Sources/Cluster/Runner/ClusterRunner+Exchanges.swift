@@ -103,7 +103,9 @@ extension ClusterRunner {
         )
     }
 
-    /// Longer than the usual timeout of the requesting member, so that it is the one to close the connection.
+    /// The timeout for inbound gossip TCP connections.
+    ///
+    /// It exceeds the client's usual timeout, so that the client closes first.
     var serverTimeout: TimeAmount { TimeAmount(self.settings.gossip.exchangeTimeout * 2) }
 
     /// Creates the server that handles other members' requests; all of it runs on the event loop, so nothing may block.
@@ -149,7 +151,7 @@ extension ClusterRunner {
                 certificates: { self.respondToCertificateRequest($0, of: messageID.sender.name) }
             )
         else { return nil }
-        // Sealed before the effects are carried out, since one of them may give this node a new epoch.
+        // Encrypt the response before executing the effects, since one of them may give this node a new epoch.
         let sealed = reply.flatMap { self.sealer.sealResponse($0, to: messageID) }
         self.perform(effects)
         return sealed

@@ -132,7 +132,7 @@ extension ClusterRunner {
         if let addresses = self.addresses { self.dispatch(.addresses(addresses.allAdvertised)) }
         self.dispatch(.restoreOverrides(self.savedOverrides))
         if let digest = self.certificateDigest { self.dispatch(.certificates(digest: digest)) }
-        // When the machine is restarted, the members that the former one knew are asked as well: there may be no seeds.
+        // When gossip restarts, also contact the previously known members, since no seeds may be configured.
         let former = (self.view?.liveMembers ?? []).filter { $0.identity.name != self.localIdentity.name }
             .flatMap { [$0.address] + $0.otherAddresses }
         let seeds = self.addresses.map { self.seeds.addresses(for: $0) + former.filter($0.canReach) } ?? []
@@ -190,7 +190,7 @@ extension ClusterRunner {
 
     // MARK: Keys
 
-    /// Replaces the keys for sealing and opening.
+    /// Replaces the cluster keys used to encrypt and decrypt gossip traffic.
     func replaceKeys(_ ring: KeyRing) {
         let before = self.sealer.keyID
         self.sealer.replaceKeys(ring)

@@ -5,7 +5,8 @@ import Logging
 ///
 /// The node that had the name first keeps it, and the newcomer takes another one in the cluster, so that both can serve.
 extension ClusterRunner {
-    /// When two nodes began in the same millisecond, one takes an epoch that is later by this many milliseconds, at random.
+    /// The range of the random offset, in milliseconds, added to the epoch when two nodes have the same name and start
+    /// time.
     private static let epochJitter: ClosedRange<UInt64> = 1...500
 
     /// Reacts to another live node with this node's name and a later epoch, or the same one.
@@ -34,7 +35,7 @@ extension ClusterRunner {
         }
     }
 
-    /// The configured name with the first number that no member has: `lb-1~2`.
+    /// Returns the configured node name with the lowest unused numeric suffix, such as `lb-1~2`.
     private func unusedNodeName() -> String {
         let names = Set((self.view?.members ?? []).map(\.identity.name))
         let name = self.settings.nodeName

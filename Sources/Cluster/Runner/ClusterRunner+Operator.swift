@@ -18,7 +18,8 @@ package enum ForgetMemberResult: Sendable, Equatable {
 
 /// Operator commands other than overrides.
 extension ClusterRunner {
-    /// The timeout for the results; needed because a gossip machine that is replaced meanwhile forgets the request.
+    /// The timeout for a connectivity survey, which would never complete if the gossip state machine restarted
+    /// meanwhile.
     private static let surveyTimeout = TimeAmount.seconds(20)
 
     /// Removes a dead or departed member from the whole cluster.
@@ -50,7 +51,7 @@ extension ClusterRunner {
         return promise.futureResult
     }
 
-    /// Passes the results to all callers that asked for them.
+    /// Delivers the connectivity survey's result to all waiting callers.
     func completeSurvey(_ result: ConnectivitySurveyResult?) {
         let waiting = self.surveyWaiters
         self.surveyWaiters = []

@@ -37,7 +37,8 @@ extension ClusterRunner {
         if sender.name == self.localIdentity.name || record?.identity == newest {
             self.dispatch(.packet(payload: PaddingPayload.bytes(size: room), sender: sender, source: source))
         } else if record == nil, self.now >= self.nextStaleEpochResponseAt {
-            // The machine has forgotten the later process, and would take the earlier one for a live member.
+            // The newer process was purged from the member table, so the gossip state machine would mistake this stale
+            // sender for a live member.
             self.nextStaleEpochResponseAt = self.now + Self.staleEpochResponseInterval
             guard let payload = StaleEpochPayload.bytes(newest: newest, at: source, size: room) else { return }
             self.send(payload, to: source)
@@ -51,7 +52,7 @@ extension ClusterRunner {
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedTable``).
         guard !address.isUnspecified else { return }
         guard let target = self.addresses?.destination(address) else {
-            // The socket lacks the address's IP version; the machine knows that, and has reported it to the operator.
+            // The socket does not support this address's IP version. The gossip state machine has already logged that.
             return self.traffic.count(.out, .udp, .failed, bytes: payload.count)
         }
         guard let packet = self.sealer.sealPacket(payload) else {
@@ -67,7 +68,7 @@ extension ClusterRunner {
         self.log.write(
             .sendFailed,
             .warning,
-            "cannot send to a member",
+            "cannot send a gossip packet to a cluster member",
             ["address": "\(address.displayString)", "error": "\(String(cString: strerror(errno)))"],
             now: self.now
         )

@@ -73,7 +73,7 @@ extension ClusterRunner {
             precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: messageID) },
             completion: { [weak self] end in
                 let response = self?.response(of: end, to: messageID, from: address, requestSize: request.count)
-                // Another node may have this address by now.
+                // Verify the responder's name, since another node may have taken over the member's address.
                 let isMember = response?.sender.name == member.identity.name
                 let bytes = isMember ? response.flatMap { PeerQuery.response(in: $0.payload) } : nil
                 promise.succeed(bytes.map(PeerQueryReply.Outcome.responded) ?? .noResponse)
@@ -93,7 +93,7 @@ extension ClusterRunner {
 
 /// Resolves names of backends through other members.
 extension ClusterRunner {
-    /// The timeout for a response; needed because a gossip machine that is replaced meanwhile forgets the request.
+    /// The timeout for a peer DNS lookup, which would never complete if the gossip state machine restarted meanwhile.
     private static let peerLookupTimeout = TimeAmount.seconds(5)
 
     /// Resolves a name through other members and returns the freshest result, if any.
@@ -109,7 +109,7 @@ extension ClusterRunner {
         return promise.futureResult
     }
 
-    /// Passes the response to all callers that asked for a name.
+    /// Delivers a peer DNS lookup's result to all callers waiting for it.
     func completeLookup(_ list: PeerLookupResult?, for question: PeerLookupResult.Question) {
         for promise in self.peerLookupWaiters.removeValue(forKey: question) ?? [] { promise.succeed(list) }
     }

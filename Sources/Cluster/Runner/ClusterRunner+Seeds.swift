@@ -7,7 +7,7 @@ extension ClusterRunner {
     ///
     /// Nil means success.
     func recordContact(_ problem: SeedDiagnostics.Problem?, at address: PeerAddress) {
-        // Anybody can send from any address, and only seeds are reported.
+        // Track only seed addresses: source addresses can be spoofed, and only seed problems are reported.
         guard let seed = self.seeds.resolvedAddresses.first(where: address.isSameEndpoint) else { return }
         self.seedDiagnostics.record(problem, at: seed, now: self.now)
     }

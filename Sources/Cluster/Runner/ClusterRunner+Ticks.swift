@@ -3,7 +3,7 @@ import Logging
 import NIOCore
 
 extension ClusterRunner {
-    /// The time between two runs of the housekeeping.
+    /// The interval of the runner's periodic maintenance task.
     private static let housekeepingInterval = TimeAmount.seconds(1)
     /// The time between two checks of this host's addresses.
     private static let addressCheckInterval: ClosedRange<Duration> = .milliseconds(500) ... .seconds(10)
@@ -52,9 +52,9 @@ extension ClusterRunner {
 
     // MARK: This host
 
-    /// Checks whether the host's addresses have changed, if this node has chosen its own among them.
+    /// Checks whether the host's IP addresses have changed, if the advertised address was chosen automatically.
     ///
-    /// That takes microseconds, except on a host with thousands of interfaces, where it is done less often.
+    /// The check takes microseconds, except on a host with thousands of interfaces, where it runs less often.
     private func checkHostAddresses() {
         guard let addresses = self.addresses, addresses.reason < .configured else { return }
         let began = self.now
@@ -112,7 +112,7 @@ extension ClusterRunner {
             self.log.write(
                 .lookup,
                 .warning,
-                "cannot look up a seed; will try again",
+                "cannot resolve cluster seed; will retry",
                 ["seed": "\(seed.host)", "reason": "\(reason)"],
                 now: self.now
             )

@@ -1,7 +1,7 @@
 import Gossip
 import Logging
 
-/// Processes what the gossip machine publishes, and reports it.
+/// Handles cluster view updates from the gossip state machine and builds the ``ClusterReport``.
 extension ClusterRunner {
     func publish(_ view: ClusterView) {
         self.view = view

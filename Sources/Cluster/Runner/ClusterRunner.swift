@@ -19,7 +19,9 @@ final class ClusterRunner: @unchecked Sendable {
         ///
         /// Can become closed.
         case left
-        /// Everything is closed. Final.
+        /// The runner has shut down and its sockets are closed.
+        ///
+        /// This state is final.
         case closed
     }
 
@@ -75,20 +77,20 @@ final class ClusterRunner: @unchecked Sendable {
     /// Requests for certificates in progress, by the names of the members asked.
     var certificateRequests: [String: PendingCertificateRequest] = [:]
 
-    /// Events that came while another one was being processed.
+    /// Gossip events queued while another event was being processed.
     private var pendingEvents: [GossipEvent] = []
     private var isStepping = false
     /// The identity with a later epoch that the cluster remembers for this node's name, until the machine is restarted.
     private var supersededBy: MemberIdentity?
     /// Another live node with this node's name, until the conflict is resolved.
     private var conflictingNode: (identity: MemberIdentity, address: PeerAddress)?
-    /// Whether the machine's seeds include members that the former machine knew.
+    /// Whether the seed list includes members known before the gossip state machine was restarted.
     var hasFormerMembers = false
     var restartedAt: Duration?
     /// The earliest time for the next response to a packet with an outdated epoch.
     var nextStaleEpochResponseAt = Duration.zero
 
-    /// The time for which the machine wants the next timer event.
+    /// The time at which the gossip state machine requested its next timer event.
     private var wakeAt: Duration?
     private var timer: (at: Duration, task: Scheduled<Void>)?
     var healthReportsSampledAt: Duration?
@@ -147,7 +149,7 @@ final class ClusterRunner: @unchecked Sendable {
     /// The monotonic time.
     var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
-    /// The present time, in the form that the machine needs.
+    /// The current monotonic and wall-clock time, as passed to the gossip state machine.
     var gossipTime: GossipTime { GossipTime(monotonic: self.now, wallMilliseconds: self.wallClock()) }
 
     // MARK: Steps
@@ -225,7 +227,7 @@ final class ClusterRunner: @unchecked Sendable {
         self.hooks.onLoad(member, report, self.now)
     }
 
-    /// Drops events that were meant for a former machine.
+    /// Discards events queued before the gossip state machine was restarted.
     func dropPendingEvents() {
         self.pendingEvents = []
         self.wakeAt = nil
@@ -238,7 +240,9 @@ final class ClusterRunner: @unchecked Sendable {
         self.setTimer()
     }
 
-    /// Schedules the timer for the wanted time; an earlier one is left alone, and scheduled again when it fires.
+    /// Schedules the timer for ``wakeAt``.
+    ///
+    /// A timer that is due earlier is kept, and rescheduled when it fires.
     private func setTimer() {
         guard let wakeAt = self.wakeAt, self.lifecycle != .closed else { return }
         if let timer = self.timer {

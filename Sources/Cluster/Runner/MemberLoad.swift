@@ -2,7 +2,7 @@ import Gossip
 
 /// A member's latest load report and the time of its last direct message.
 struct MemberLoad {
-    /// The most pools whose rates are kept of one member.
+    /// The maximum number of per-pool request rates stored for one member.
     private static let maxRates = 4_096
 
     let identity: MemberIdentity

@@ -30,7 +30,7 @@ final class GossipSocket: @unchecked Sendable {
     private static let datagramsPerRead = 16
     /// The buffer size for each datagram: more than any valid packet has, so that longer ones are recognized.
     private static let datagramBufferSize = 2_048
-    /// The size of the kernel's receive buffer: enough for what a full mesh sends while this node is paused for a second.
+    /// The socket receive buffer size, enough for the gossip of a full mesh while this process stalls for a second.
     private static let receiveBufferSize: CInt = 1 << 20
 
     /// Opens and binds the socket, or throws ``Failure``.

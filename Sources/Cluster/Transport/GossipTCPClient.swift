@@ -2,7 +2,7 @@ import Gossip
 import NIOCore
 import NIOPosix
 
-/// Performs exchanges over TCP: connects, sends a request, receives its response and closes, all within a limited time.
+/// A TCP client for gossip that sends one request per connection and reads its response within a timeout.
 ///
 /// Confined to its event loop.
 final class GossipTCPClient {

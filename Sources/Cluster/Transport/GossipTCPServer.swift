@@ -20,7 +20,7 @@ final class GossipTCPServer: @unchecked Sendable {
         var precheck: ([UInt8]) -> PacketDropReason?
         /// Returns the response to a request, or nil to close the connection.
         var respond: ([UInt8], SocketAddress?) -> [UInt8]?
-        /// A request was dropped after this many bytes.
+        /// Called when a request is dropped, with the reason, the peer address and the number of bytes read.
         var onRequestDropped: (PacketDropReason, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
         var onConnectionFailed: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
@@ -72,7 +72,7 @@ final class GossipTCPServer: @unchecked Sendable {
         for connection in self.connections { connection.close() }
     }
 
-    /// Adds a new connection; if there are too many, closes another one.
+    /// Registers a new connection, evicting an older one if the connection limit is reached.
     func addConnection(_ connection: InboundExchange) {
         self.connections.append(connection)
         guard self.connections.count > Self.maxConnections else { return }
@@ -102,7 +102,7 @@ final class GossipTCPServer: @unchecked Sendable {
         return true
     }
 
-    /// Subtracts the bytes of a request that is complete.
+    /// Releases a completed request's bytes from the server's buffer budget.
     func releaseBufferBytes(_ count: Int) {
         self.bufferedBytes -= count
     }

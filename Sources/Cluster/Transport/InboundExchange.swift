@@ -11,7 +11,7 @@ final class InboundExchange: ChannelInboundHandler {
         case reading(FrameBuffer)
         /// Writing the response.
         case responding
-        /// Further input is ignored.
+        /// The connection is closed, and further input is ignored.
         case closed
     }
 

@@ -13,19 +13,19 @@ package struct BodyReader {
 
     /// How the body is written to the other side.
     package enum Encoding {
-        /// With the framing it was received with.
+        /// Forward the body with its original framing.
         case asReceived
-        /// The payload alone: the end of the connection marks its end.
+        /// Forward only the payload, delimited by closing the connection.
         case plain
-        /// As chunks, whatever framing it was received with.
+        /// Forward the body with chunked encoding, regardless of its original framing.
         case chunked
     }
 
-    /// The result of reading some bytes.
+    /// The result of parsing the available bytes of a message body.
     package enum Result: Equatable {
         /// The body is complete; remaining bytes belong to what follows it.
         case complete
-        /// All bytes were used, or the rest is an incomplete line.
+        /// More input is needed: all bytes were consumed, or only an incomplete line of chunked framing remains.
         case needsMore
         case failed
     }

@@ -10,7 +10,9 @@ package struct BufferRing {
     /// More responses than this in one iteration cause allocations.
     private static let maxCount = 64
 
-    /// An entry is nil while its buffer is being filled.
+    /// The buffers in the ring.
+    ///
+    /// An element is nil while its buffer is taken out to be filled.
     private var buffers: [ByteBuffer?] = [nil]
     /// The index of the buffer that was filled last.
     private var index = 0

@@ -69,7 +69,8 @@ final class InputBuffers {
 
     /// Replaces the large buffer while its contents are still referenced.
     private func replaceLarge() {
-        // The oldest one is probably held for a slow receiver; it is freed when that is done.
+        // Stop tracking the oldest spare buffer, which is probably queued for a slow receiver and is freed once it is
+        // sent.
         if self.spareBuffers.count == Self.maxSpare { self.spareBuffers.removeFirst() }
         self.spareBuffers.append(self.largeBuffer)
         for index in self.spareBuffers.indices {

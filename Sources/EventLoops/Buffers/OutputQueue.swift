@@ -47,7 +47,7 @@ package struct OutputQueue {
         self.laterBuffers[self.laterBuffers.count - 1].writeImmutableBuffer(bytes)
     }
 
-    /// The result of a system call.
+    /// The result of one system call that sends queued bytes.
     enum SendResult {
         /// The kernel accepted all bytes.
         case all
@@ -77,7 +77,7 @@ package struct OutputQueue {
             offered = 0
             for index in 0..<count {
                 let buffer = index == 0 ? first : self.laterBuffers[self.nextIndex + index - 1]
-                // The pointer stays valid, because the queue keeps the memory.
+                // The iovec's pointer stays valid, because the queue retains the buffer.
                 offered += buffer.readableBytes
                 buffer.withUnsafeReadableBytes {
                     iovecs.initializeElement(

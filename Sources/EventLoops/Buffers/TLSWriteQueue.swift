@@ -25,7 +25,7 @@ package struct TLSWriteQueue {
         let left = self.buffers[self.index].readableBytes
         if left > Self.maxSize { return self.buffers[self.index].readSlice(length: Self.maxSize) }
         var chunk = self.take()
-        // A head and a small body are sent together.
+        // Coalesce small buffers, such as a message head and a short body, into one TLS write.
         while self.index < self.buffers.count,
             chunk.readableBytes + self.buffers[self.index].readableBytes <= Self.coalesceThreshold
         {

@@ -26,19 +26,21 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         case ended
     }
 
-    /// The connection's TLS; nil without TLS.
+    /// The connection's TLS state, or nil for a plaintext connection.
     let tls: TLSConnectionState?
     private let loop: SocketLoop
     private var context: ChannelHandlerContext?
     /// Unflushed bytes of a TLS connection, queued because NIOSSL keeps a buffer as large as the largest flush.
     private var tlsWrites: TLSWriteQueue?
+    /// Releases NIOSSL's buffer memory while the connection is idle.
+    ///
     /// Nil until the TLS handshake has completed.
     private var tlsBuffers: TLSBufferReclaimer?
     private var hasUnflushed = false
     fileprivate(set) var failure: (any Error)?
     private var isClosed = false
 
-    /// The number of calls to earlier handlers in progress.
+    /// The nesting depth of calls into the channel pipeline, used to detect reentrant events.
     private var callDepth = 0
     /// Events deferred during reentrant calls.
     private var pendingEvents: [Event] = []
@@ -86,7 +88,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         for event in pendingEvents { self.deliver(event) }
     }
 
-    /// Calls the handlers before this one, which may call back.
+    /// Runs an operation on the channel pipeline, deferring any delegate events that it triggers reentrantly.
     private func withPipeline(_ body: (ChannelHandlerContext) -> Void) {
         guard let context = self.context else { return }
         self.callDepth += 1

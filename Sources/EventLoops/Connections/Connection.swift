@@ -33,7 +33,7 @@ open class Connection: SocketSource {
     /// Queues bytes until ``flush()``, so that several writes are sent together.
     open func enqueue(_ bytes: ByteBuffer) { preconditionFailure("abstract") }
 
-    /// Sends what was enqueued.
+    /// Sends the bytes queued by ``enqueue(_:)``.
     open func flush() { preconditionFailure("abstract") }
 
     /// The result of sending a byte range of a file.
@@ -60,7 +60,7 @@ open class Connection: SocketSource {
         return .sent(count)
     }
 
-    /// Whether ``flush()`` has something to do.
+    /// Whether there are enqueued bytes that ``flush()`` would send.
     open var needsFlush: Bool { preconditionFailure("abstract") }
 
     /// The number of written bytes still queued in user space.
@@ -76,10 +76,11 @@ open class Connection: SocketSource {
     /// A live host acknowledges window probes even if its application does not read.
     open var isUnreachable: Bool { false }
 
-    /// Holds the TCP handshake's final ACK beyond this loop iteration so that it carries the first data, or sends it
-    /// now.
+    /// Sets whether the TCP handshake's final ACK is delayed beyond this loop iteration, to be sent with the first
+    /// data.
     ///
-    /// The peer sees the connection only with that ACK. The delegate may hold it in `connected()` and must release it.
+    /// Passing false sends a pending ACK. The peer sees the connection only once that ACK arrives, so a delegate that
+    /// passes true in `connected()` must later pass false.
     package func holdHandshake(_ isHeld: Bool) {}
 
     // MARK: Reading
@@ -112,7 +113,7 @@ open class Connection: SocketSource {
     /// If `isOrderly`, the protocol's shutdown message is sent, such as TLS close_notify.
     open func close(isOrderly: Bool) { preconditionFailure("abstract") }
 
-    /// Closes the connection now, in an orderly way.
+    /// Closes the connection now, sending the protocol's shutdown message, such as TLS close_notify.
     package final func close() { self.close(isOrderly: true) }
 
     /// Resets the connection, so that the peer cannot mistake truncated data for complete data.

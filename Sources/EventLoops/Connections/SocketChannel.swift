@@ -18,19 +18,19 @@ final class SocketChannel: @unchecked Sendable {
     private(set) var isOpen = true
     private(set) var isActive = false
 
+    /// Releases NIOSSL's buffer memory while the connection is idle.
+    ///
     /// Nil until a TLS handshake has completed.
     var tlsBuffers: TLSBufferReclaimer?
 
-    // Channel options.
+    // The values of SwiftNIO's `autoRead` and `allowRemoteHalfClosure` channel options.
     var isAutoRead = true
     var allowsHalfClosure = false
 
-    // Input state.
     private var hasDelivered = false
     /// Whether the remaining input is being read, because the connection is broken.
     private var isDraining = false
 
-    // Output state.
     private(set) var isWritable = true
     private var isOutputClosing = false
     private var outputPromise: EventLoopPromise<Void>?
@@ -139,7 +139,7 @@ final class SocketChannel: @unchecked Sendable {
     /// Completes the promises for bytes that the kernel has accepted.
     func completeWritePromises() {
         guard self.writePromises != nil, self.connectPromise == nil else { return }
-        // Reading `queuedBytes` sends any batched write, which may break the output.
+        // Reading `queuedBytes` sends any batched write first, and that send may fail.
         let taken = self.writtenByteCount - UInt64(self.connection.queuedBytes)
         guard !self.connection.isOutputBroken else { return }
         while let first = self.writePromises?.first, first.end <= taken {
@@ -157,7 +157,7 @@ final class SocketChannel: @unchecked Sendable {
 
     // MARK: Closing
 
-    /// Ends the output after all written bytes.
+    /// Half-closes the connection once all written bytes are sent.
     func closeOutput(promise: EventLoopPromise<Void>?) {
         guard !self.isOutputClosing else {
             promise?.fail(ChannelError.outputClosed)

@@ -11,8 +11,8 @@ extension SocketConnection {
         var isReadable = false
         /// Whether the kernel has reported that EOF follows the received bytes.
         var isEOFPending = false
-        /// Whether a read may return fewer bytes than have arrived: it stops at urgent bytes, before an error, and on a Unix
-        /// socket at a passed descriptor.
+        /// Whether a short read may leave data in the socket, as happens at TCP urgent data, before an error, or at a
+        /// descriptor passed over a Unix socket.
         var mayReadShort = false
         /// Whether the delegate has requested a read.
         var isReadPending = false
@@ -54,7 +54,8 @@ extension SocketConnection {
             let isAll = bytes.readableBytes < InputBuffers.size && !self.input.mayReadShort
             if isAll { self.input.isReadable = false }
             if self.input.delaysAcknowledgement, !self.input.isEOFPending {
-                // A backend that writes head and body separately with Nagle's algorithm would stall for 40 ms.
+                // Stop delaying ACKs, or a backend that writes head and body separately with Nagle's algorithm would
+                // stall for 40 ms.
                 self.input.delaysAcknowledgement = false
                 StreamSocket.delayAcknowledgements(of: self.socket, false)
             }
@@ -78,7 +79,7 @@ extension SocketConnection {
         guard !self.input.isClosed, self.socket >= 0 else { return }
         self.input.isClosed = true
         self.input.isReadable = false
-        // After an error the input is incomplete, so its end is not reported as such.
+        // After a socket error the input is truncated, so do not report a clean EOF.
         if self.failure == nil { self.delegate?.inputEnded() }
         if self.output.isClosed { self.close() }
     }

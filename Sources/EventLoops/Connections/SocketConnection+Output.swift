@@ -9,20 +9,21 @@ import NIOCore
 extension SocketConnection {
     struct OutputState {
         var queue = OutputQueue()
-        /// The write in the loop's batch.
+        /// The range of this connection's pending write in the loop's ``WriteBatcher``.
         ///
-        /// The queue is empty while there is one.
+        /// The output queue is empty while there is one.
         var batched: WriteBatcher.BatchRange = 0..<0
         /// Whether the socket is registered for EPOLLOUT.
         var watchesWritability = false
         /// Whether the kernel's buffer was full at the last attempt to send.
         var isFull = false
         var pendingClose = PendingClose.none
-        /// Whether nothing can be sent any more.
+        /// Whether the socket's write side is closed.
         var isClosed = false
         /// Whether the TCP handshake's final ACK is still waiting for data, as after ``StreamSocket/connect(to:)``.
         var owesAcknowledgement = false
-        /// Whether the delegate is holding that ACK; see ``Connection/holdHandshake(_:)``.
+        /// Whether the delegate asked to delay the TCP handshake's final ACK; see
+        /// ``Connection/setHandshakeACKDelayed(_:)``.
         var holdsHandshake = false
     }
 
@@ -35,7 +36,7 @@ extension SocketConnection {
         case all
     }
 
-    /// Whether more may be written.
+    /// Whether the socket is open for writing and no close is pending.
     var acceptsWrites: Bool { self.socket >= 0 && !self.output.isClosed && self.output.pendingClose == .none }
 
     /// Sends bytes without queueing them, if the kernel accepts all.
@@ -149,7 +150,9 @@ extension SocketConnection {
         }
     }
 
-    /// Asks the kernel to report free buffer space; most connections never need that.
+    /// Registers the socket for EPOLLOUT.
+    ///
+    /// This is done on demand, since most connections never fill their send buffer.
     private func awaitWritability() {
         self.output.isFull = true
         self.checkHighWatermark()
@@ -165,7 +168,7 @@ extension SocketConnection {
         if self.output.queue.byteCount > Int(self.highWatermark) { self.isWritable = false }
     }
 
-    /// The kernel's buffer has free space again.
+    /// Handles EPOLLOUT, which signals free space in the socket's send buffer.
     func socketBecameWritable() {
         self.output.isFull = false
         let before = self.output.queue.byteCount

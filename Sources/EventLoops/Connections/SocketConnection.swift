@@ -154,7 +154,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.pendingEvents = []
         if pendingEvents.contains(.outputEnd), self.socket >= 0 { self.delegate?.outputEnded() }
         if pendingEvents.contains(.writable), self.socket >= 0 { self.delegate?.becameWritable() }
-        // A pending read reports the failure instead.
+        // If a read is pending, it reports the write failure, so the delegate needs no separate event.
         if pendingEvents.contains(.outputBreak), self.socket >= 0, !self.input.isReadPending {
             self.delegate?.outputBroke()
         }

@@ -11,12 +11,12 @@ package final class SubrequestConnection: Connection {
     private var response = ByteBuffer()
     private var isClosed = false
     private var isTooLong = false
-    /// Called with the whole response; nil when there is none.
+    /// Called with the subrequest's complete response, or with nil if it failed.
     private let ended: (ByteBuffer?) -> Void
 
     /// Creates a connection.
     ///
-    /// `ended` is called in a later event loop iteration.
+    /// `completion` is called in a later event loop iteration.
     package init(eventLoop: any EventLoop, ended: @escaping (ByteBuffer?) -> Void) {
         self.eventLoop = eventLoop
         self.ended = ended

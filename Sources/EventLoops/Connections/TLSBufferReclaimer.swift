@@ -13,7 +13,7 @@ final class TLSBufferReclaimer {
     private static let interval: UInt64 = 1_000_000_000
     private static let pageSize: Int = Int(getpagesize())
 
-    /// One of the two buffers.
+    /// A reference to NIOSSL's encrypted output buffer or decrypted input buffer.
     private struct TrackedBuffer {
         var copy: ByteBuffer?
         /// Whether the buffer may have resident pages.
@@ -50,7 +50,7 @@ final class TLSBufferReclaimer {
     /// The timer of the next idle check, if any.
     private var timerID: UInt64?
 
-    /// From now on, only NIOSSL may write to `socket`.
+    /// Creates a reclaimer for a socket that only NIOSSL may write to from now on.
     init(of socket: SocketConnection) { self.socket = socket }
 
     /// Called before NIOSSL encrypts.
@@ -82,7 +82,7 @@ final class TLSBufferReclaimer {
     /// Releases the pages unless the connection was used since the last check or has queued output.
     func releasePagesIfIdle() {
         self.cancelIdleCheck()
-        // The socket's queue has slices of the output buffer.
+        // Queued writes still reference slices of NIOSSL's output buffer, so its pages cannot be released yet.
         guard !self.wasUsed, self.socket.queuedBytes == 0 else {
             self.wasUsed = false
             return self.scheduleCheck()

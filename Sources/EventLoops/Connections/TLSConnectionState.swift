@@ -7,7 +7,7 @@ package import NIOSSL
 open class TLSConnectionState {
     /// The NIOSSL handler, which is next to the socket.
     package final private(set) var handler: NIOSSLHandler
-    /// The handler's context in the pipeline; set while the following handler is part of the channel.
+    /// The NIOSSL handler's pipeline context, set while the application handler after it is in the pipeline.
     private final var context: ChannelHandlerContext?
     /// Whether the handshake has succeeded.
     package final var isEstablished = false
@@ -16,7 +16,7 @@ open class TLSConnectionState {
         self.handler = handler
     }
 
-    /// To be called when the following handler was added to the channel.
+    /// Called when the application handler after the NIOSSL handler is added to the pipeline.
     package final func added(to channel: any Channel) {
         self.context = try? channel.pipeline.syncOperations.context(handler: self.handler)
     }
@@ -30,7 +30,7 @@ open class TLSConnectionState {
         pipeline.removeHandler(former, promise: nil)
     }
 
-    /// To be called when the following handler was removed from the channel.
+    /// Called when the application handler after the NIOSSL handler is removed from the pipeline.
     package final func removed() {
         self.context = nil
     }

@@ -23,7 +23,7 @@ final class WriteBatcher {
     private var usedBytes: Int = 0
     /// The connections with a batched write, in write order.
     private var senders = DoubleBufferedList<SocketConnection>()
-    /// When the event that made the batch's first write finished, if it has.
+    /// The time from which ``maxDelay`` is measured: the end of the event that made the batch's first write.
     private var heldSince: UInt64?
     /// Whether writes are being batched.
     private var isOpen: Bool = false
@@ -58,7 +58,9 @@ final class WriteBatcher {
         UnsafeRawBufferPointer(rebasing: self.memory[Int(range.lowerBound)..<Int(range.upperBound)])
     }
 
-    /// Called after each event, so that slow ones such as TLS handshakes do not delay other responses for long.
+    /// Sends the batch once ``maxDelay`` has passed.
+    ///
+    /// Called after each event, so that slow events such as TLS handshakes do not delay other responses for long.
     func sendIfDue() {
         guard !self.senders.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds

@@ -16,7 +16,7 @@ struct ScheduledTaskQueue {
         }
     }
 
-    /// Up to this many entries of cancelled tasks are not worth removing.
+    /// The number of cancelled tasks that may stay in the heap without triggering a compaction.
     private static let maxCancelledEntries = 64
 
     private var heap: [Entry] = []

@@ -20,7 +20,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// The value of ``thread`` after the thread has ended.
     private static let noThread = UInt.max
 
-    /// Tasks from other threads.
+    /// The queue of tasks submitted to the loop by other threads.
     private struct Mailbox {
         var tasks: [@Sendable () -> Void] = []
         /// Whether the thread has ended, so that further tasks would not be run.
@@ -46,7 +46,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// Tasks that were added on the loop's own thread.
     private var localTasks = DoubleBufferedList<() -> Void>()
     private var closedSources = DoubleBufferedList<SocketSource>()
-    /// Sources that yielded with work left for the next iteration.
+    /// Sockets that yielded with work left for the next loop iteration.
     private var unfinishedSources = DoubleBufferedList<SocketSource>()
     /// Sources to resume after this iteration's events are handled.
     private var deferredSources = DoubleBufferedList<SocketSource>()
@@ -195,7 +195,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     // MARK: Tasks
 
-    /// Whether the caller is on the thread, or the thread has ended.
+    /// Whether the caller is on the event loop's thread, or that thread has exited.
     var isOnThread: Bool {
         let thread = self.thread.load(ordering: .relaxed)
         return thread == pthread_self() || thread == Self.noThread
@@ -309,7 +309,7 @@ package final class SocketLoop: @unchecked Sendable {
         self.iterationEnded()
     }
 
-    /// Resumes sources, except those that have rescheduled themselves in the meantime.
+    /// Resumes the given socket sources, skipping any that were scheduled again in the meantime.
     private func resume(_ sources: [SocketSource], now: UInt64) {
         for source in sources where !source.isResumeScheduled {
             source.becameReady([], now: now)
@@ -345,7 +345,9 @@ package final class SocketLoop: @unchecked Sendable {
     /// The maximum rounds of tasks per iteration, so that tasks that keep adding tasks cannot starve sockets.
     private static let maxTaskRounds = 8
 
-    /// Runs the waiting tasks; when the loop ends, all of them and those that they add.
+    /// Runs the pending tasks.
+    ///
+    /// At shutdown it also runs all tasks that they submit.
     private func performTasks(isLast: Bool = false) {
         for task in self.takeRemoteTasks(isLast: isLast) { task() }
         var rounds = 0

@@ -15,21 +15,21 @@ open class SocketSource: TimedObject {
     /// The event loop is ending; no further events follow.
     open func loopEnded() {}
 
-    /// Called at the end of the iteration in which the source was passed to ``SocketLoop/retainForIteration(_:)``.
+    /// Called after the iteration in which the source was passed to ``SocketLoop/retainUntilIterationEnds(_:)``.
     open func iterationEnded() {}
 }
 
 /// The kernel's events for a socket (epoll_ctl(2)).
 public struct SocketEvents: OptionSet, Sendable {
-    /// The bits that epoll uses.
+    /// The epoll event mask.
     public let rawValue: UInt32
 
-    /// Creates a set from the bits that epoll uses.
+    /// Creates a set from an epoll event mask.
     public init(rawValue: UInt32) { self.rawValue = rawValue }
 
     /// There are bytes, datagrams or connections to read or accept.
     static let readable = SocketEvents(rawValue: CLINUX_READABLE)
-    /// There are urgent bytes, at which a read stops even if more bytes follow.
+    /// TCP urgent data has arrived, at which a read stops even if more bytes follow.
     static let urgent = SocketEvents(rawValue: CLINUX_URGENT)
     /// The kernel's buffer has free space for writing.
     static let writable = SocketEvents(rawValue: CLINUX_WRITABLE)

@@ -5,7 +5,7 @@
 struct SocketSourceTable {
     private struct Slot {
         var source: SocketSource?
-        /// How often the descriptor was given to another source.
+        /// Incremented when the file descriptor is reused, so that stale epoll events can be recognized.
         var generation: UInt32 = 0
     }
 
@@ -27,7 +27,7 @@ struct SocketSourceTable {
         if self.slots.indices.contains(index) { self.slots[index].source = nil }
     }
 
-    /// The source with an identifier; nil for an outdated one.
+    /// Returns the socket source for an epoll event's token, or nil if the token is stale.
     func source(named name: UInt64) -> SocketSource? {
         let index = Int(name & 0xFFFF_FFFF)
         guard self.slots.indices.contains(index), UInt64(self.slots[index].generation) == name >> 32 else {

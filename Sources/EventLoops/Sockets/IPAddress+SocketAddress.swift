@@ -6,7 +6,7 @@ extension IPAddress {
     /// The IP address of a socket address; nil for a Unix socket's.
     package init?(_ address: SocketAddress?) {
         guard let address else { return nil }
-        // The address follows family, port and (IPv6) flow label.
+        // In a `sockaddr`, the IP address comes after the family, the port and, for IPv6, the flow label.
         let range: Range<Int>? =
             switch address {
             case .v4: 4..<8

@@ -15,7 +15,7 @@ package struct ListeningSocket: Sendable {
     private let unlinkPath: String?
     /// Whether the socket belongs to a systemd socket unit, so that other processes may accept from it too.
     package let isInherited: Bool
-    /// Whether the host did not have the address when the socket was bound to it.
+    /// Whether the socket was bound with IP_FREEBIND because the address was not assigned to this host.
     package var isFreeBound = false
 
     /// Takes over an existing socket.
@@ -112,7 +112,7 @@ package struct ListeningSocket: Sendable {
             try check(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, size), "setsockopt(SO_REUSEADDR)")
         }
         if case .v6 = address {
-            // So `[::]` accepts IPv4 too, whatever the host's net.ipv6.bindv6only is.
+            // Clear IPV6_V6ONLY so that `[::]` also accepts IPv4, regardless of net.ipv6.bindv6only.
             try check(setsockopt(fd, CInt(IPPROTO_IPV6), IPV6_V6ONLY, &zero, size), "setsockopt(IPV6_V6ONLY)")
         }
         if isShared {

@@ -86,7 +86,7 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     package var addressText: String { self.address?.text ?? "unknown" }
 
     private func withAddress<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
-        // The address follows family, port and (IPv6) flow label.
+        // In a `sockaddr`, the IP address comes after the family, the port and, for IPv6, the flow label.
         let place = self.isIPv6 ? 8..<24 : 4..<8
         return withUnsafeBytes(of: self) { body(UnsafeRawBufferPointer(rebasing: $0[place])) }
     }

@@ -5,7 +5,7 @@
 open class TimedObject {
     /// Tick at which ``deadlineReached(now:)`` is due; `UInt64.max` when no deadline is set.
     final var deadlineTick: UInt64 = .max
-    /// Tick of the slot that holds this object; `UInt64.max` when it is in none.
+    /// The tick of the timer wheel slot that holds this object, or `UInt64.max` if it is not in the wheel.
     final fileprivate(set) var linkedTick: UInt64 = .max
     fileprivate final unowned(unsafe) var previous: TimedObject?
     fileprivate final unowned(unsafe) var next: TimedObject?

@@ -55,7 +55,9 @@ package final class TimerWheel {
         if object.linkedTick < self.wakeTick { self.scheduleWakeUp(at: object.linkedTick) }
     }
 
-    /// Clears an object's deadline; the object stays in its slot until the slot's time comes.
+    /// Cancels an object's deadline.
+    ///
+    /// The object is unlinked lazily, when the wheel reaches its slot.
     package func clear(_ object: TimedObject) {
         object.deadlineTick = .max
     }
@@ -66,7 +68,7 @@ package final class TimerWheel {
         self.unlink(object)
     }
 
-    /// Cancels the scheduled wake-up; for the end of the event loop.
+    /// Cancels the wheel's scheduled wake-up when the event loop shuts down.
     package func stop() {
         self.wakeUp?.cancel()
         self.wakeUp = nil
@@ -80,8 +82,8 @@ package final class TimerWheel {
         // After a long stall, visit each slot once rather than once per tick.
         var tick = max(self.processedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
         while tick <= nowTick {
-            // Objects that are added while a slot is processed go into later slots, at most one revolution ahead. So they never
-            // go into a slot that this pass still has to process with objects of another revolution.
+            // Deadlines set by callbacks go into later slots, at most one revolution ahead, so this pass never mixes
+            // them with deadlines of another revolution.
             self.processedTick = tick
             let slot = Int(tick % Self.slotCount)
             if self.isOccupied(slot) { self.expire(slot: slot, nowTick: nowTick, now: now) }
@@ -90,7 +92,8 @@ package final class TimerWheel {
     }
 
     private func expire(slot: Int, nowTick: UInt64, now: UInt64) {
-        // Objects that callbacks add to this very slot are due a whole revolution later, so the present list is taken out first.
+        // Detach the slot's list first, since deadlines that callbacks add to this slot are due a full revolution
+        // later.
         self.expiringObjects = self.slots[slot]
         self.expiringSlot = slot
         self.slots[slot] = TimedObjectList()
@@ -106,7 +109,9 @@ package final class TimerWheel {
         self.expiringSlot = -1
     }
 
-    /// The rest of the list that is being processed; callbacks may remove objects from it.
+    /// The objects still to be processed in the expiring slot.
+    ///
+    /// Callbacks may remove objects from this list.
     private var expiringObjects = TimedObjectList()
     private var expiringSlot = -1
 

@@ -27,7 +27,7 @@ struct ConnectivityResponse: Sendable, Equatable {
 
     /// Whether the check has ended, so that the results are final.
     var isFinished: Bool
-    /// The results, omitting members that the responder does not know.
+    /// The UDP and TCP reachability of each probed member, omitting members that the responder does not know.
     var entries: [Entry]
 }
 

@@ -2,11 +2,11 @@
 struct LoadMessage: Sendable, Equatable {
     /// The sender's protocol number, from 1 to 128; see ``GossipProtocol``.
     var protocolNumber = GossipProtocol.current
-    /// The tick number, shared by all load messages of one tick.
+    /// The number of the gossip interval, shared by all load messages sent in that interval.
     var sequence: UInt64
-    /// Whether the receiver should forward it to the members of its segment; see ``RelayPlan``.
+    /// Whether the receiver should forward this message to its group of members; see ``RelayPlan``.
     var wantsRelay = false
-    /// The load numbers that changed or are due to be repeated.
+    /// The request counts and rates that changed or are due for a periodic resend.
     var report = LoadReport()
     /// The health reports that changed or are due to be repeated.
     var healthReports: [HealthReport] = []

@@ -13,7 +13,7 @@ struct MemberRecord: Sendable, Equatable {
     /// Nil if an older release forwarded the record without them.
     var alternateAddresses: [PeerAddress]? = []
     var metadata: MemberMetadata
-    /// The hash of the name of the member that accused it, for a suspect or dead member; else 0.
+    /// The name hash of the member that reported this one as suspect or dead, or 0 in any other state.
     var accuser: UInt64 = 0
     /// Seconds since the member was found to be dead or to have left.
     var ageSeconds: UInt64 = 0

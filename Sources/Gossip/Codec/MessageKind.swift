@@ -67,7 +67,7 @@ enum PayloadFormat {
     static let maxVersion = 64
     /// The latest accepted timestamp, in milliseconds since 1970 (about the year 6000).
     static let maxMilliseconds: UInt64 = 1 << 47
-    /// The highest incarnation accepted in an accusation.
+    /// The highest incarnation number accepted in a suspect or dead message.
     ///
     /// Real values only count events since the process started.
     static let maxAccusedIncarnation: UInt64 = 1 << 48

@@ -53,7 +53,7 @@ struct PayloadReader {
             let byte = bytes[position]
             position += 1
             let bits = UInt64(byte & 0x7F)
-            // The tenth byte has room for one bit.
+            // The tenth byte of a 64-bit varint may only contribute one bit.
             guard shift < 63 || (shift == 63 && bits <= 1) else { return nil }
             result |= bits &<< shift
             if byte < 0x80 { return result }

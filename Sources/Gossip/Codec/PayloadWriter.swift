@@ -1,6 +1,6 @@
 /// Builds a payload of limited size: a message that does not fit is left out as a whole.
 struct PayloadWriter {
-    /// The payload so far, its version included.
+    /// The encoded payload so far, including the leading version byte.
     private(set) var bytes: [UInt8] = []
     /// The maximum payload size in bytes.
     let limit: Int

@@ -1,6 +1,6 @@
 /// An application-level request between members over TCP, whose body is opaque to gossip.
 ///
-/// It is not sent to members whose protocol number is below ``GossipProtocol/inquiries``.
+/// It is not sent to members whose ``GossipProtocol`` number is too low to support peer queries.
 package enum PeerQuery {
     /// Encodes an opaque request, or returns an empty payload if it exceeds the size limit.
     package static func payload(request: [UInt8], settings: GossipSettings) -> [UInt8] {

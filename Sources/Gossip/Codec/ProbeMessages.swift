@@ -74,7 +74,7 @@ extension PayloadWriter {
         end(mark)
     }
 
-    /// Appends a stream ping, which holds only its target.
+    /// Appends a TCP liveness probe, which contains only the target member.
     mutating func streamPing(_ target: Ping.Target) {
         let mark = begin(.streamPing)
         self.target(target)

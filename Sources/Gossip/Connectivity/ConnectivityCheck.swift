@@ -4,11 +4,11 @@ struct ConnectivityCheck: Sendable {
     struct Path: Sendable {
         /// The progress of the TCP probe.
         enum TCPProbeState: Sendable {
-            /// Not sent yet.
+            /// The TCP probe has not been sent yet.
             case none
             /// Waiting for the response.
             case open
-            /// Succeeded or failed.
+            /// The TCP probe has succeeded or failed.
             case finished
         }
 
@@ -25,11 +25,11 @@ struct ConnectivityCheck: Sendable {
     private static let maxPings = 4
     /// The interval between pings to one member, and the timeout of the last one.
     private static let pingInterval = Duration.milliseconds(300)
-    /// The most pings sent in one step.
+    /// The maximum number of UDP pings sent per ``stepInterval``.
     private static let pingsPerStep = 32
     /// The maximum number of concurrent TCP probes.
     private static let maxTCPProbes = 6
-    /// The time between two steps.
+    /// The interval at which the check sends the pings and TCP probes that are due.
     private static let stepInterval = Duration.milliseconds(50)
     /// The overall timeout.
     ///
@@ -40,10 +40,10 @@ struct ConnectivityCheck: Sendable {
 
     /// The IDs of the surveys that this check serves.
     private var surveyIDs: [UInt64]
-    /// The paths to the members.
+    /// The probe state of the network path to each member.
     var paths: [Path]
     private let deadline: Duration
-    /// When the next step is due; nil once the check is over.
+    /// When the check next sends probes, or nil once it has finished.
     private(set) var dueAt: Duration?
 
     /// Starts probing `members` for the survey with the given ID.
@@ -54,7 +54,7 @@ struct ConnectivityCheck: Sendable {
         dueAt = now
     }
 
-    /// The results so far.
+    /// The reachability results so far, as sent to the member that runs the survey.
     var response: ConnectivityResponse {
         ConnectivityResponse(
             isFinished: dueAt == nil,
@@ -62,7 +62,7 @@ struct ConnectivityCheck: Sendable {
         )
     }
 
-    /// Whether this check serves a survey.
+    /// Returns whether this check's results apply to the given survey.
     ///
     /// A running check adopts every new survey.
     mutating func serves(_ survey: UInt64) -> Bool {
@@ -87,7 +87,7 @@ struct ConnectivityCheck: Sendable {
         return due
     }
 
-    /// The index of the next path to send a TCP probe on; nil while enough are in progress.
+    /// The index of the next path to probe over TCP, or nil if none remains or the concurrency limit is reached.
     var nextTCPProbeIndex: Int? {
         guard paths.count(where: { $0.tcpProbeState == .open }) < Self.maxTCPProbes else { return nil }
         return paths.firstIndex { $0.tcpProbeState == .none }

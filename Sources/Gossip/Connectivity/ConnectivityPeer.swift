@@ -18,6 +18,6 @@ struct ConnectivityPeer: Sendable {
         supportsSurveys = entry.protocolNumber.map { $0 >= GossipProtocol.connectivitySurveys } ?? true
     }
 
-    /// The hash of its name, which identifies it in requests and responses.
+    /// The hash of the member's name, which identifies the member in requests and responses.
     var nameHash: UInt64 { target.nameHash }
 }

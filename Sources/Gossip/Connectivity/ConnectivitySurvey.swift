@@ -20,7 +20,7 @@ struct ConnectivitySurvey: Sendable {
     private static let pollInterval = Duration.milliseconds(500)
     /// The number of failed requests after which a member is no longer polled.
     private static let maxFailures = 2
-    /// The time between two steps.
+    /// The interval at which the survey looks for members that are due to be polled.
     private static let stepInterval = Duration.milliseconds(50)
     /// The overall timeout, after which unfinished checks are abandoned.
     private static let timeout = Duration.seconds(15)
@@ -28,7 +28,7 @@ struct ConnectivitySurvey: Sendable {
     let request: ConnectivityRequest
     private(set) var members: [Member]
     private let deadline: Duration
-    /// When the next step is due.
+    /// When the survey next polls members for their results.
     private(set) var dueAt: Duration
 
     /// Starts a survey of `members` with the given ID.
@@ -41,7 +41,7 @@ struct ConnectivitySurvey: Sendable {
         dueAt = now
     }
 
-    /// The index of the next member to ask; nil while enough are being asked, or none is due.
+    /// The index of the next member to poll, or nil if none is due or the concurrency limit is reached.
     func nextMemberToPoll(now: Duration) -> Int? {
         guard members.count(where: \.isPending) < Self.maxConcurrentPolls else { return nil }
         return members.firstIndex { $0.status == nil && !$0.isPending && $0.nextPollAt <= now }

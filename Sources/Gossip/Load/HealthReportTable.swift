@@ -26,7 +26,7 @@ struct HealthReportTable: Sendable {
             let checkedAt = now - .milliseconds(Int64(healthReport.ageMilliseconds))
             if let old = entries[healthReport.key] {
                 if let trust {
-                    // A state transfer may have taken seconds, which the ages in it do not include.
+                    // A state transfer may take seconds, so the forwarded reports may be older than their stated ages.
                     guard checkedAt > old.checkedAt, old.receivedDirectlyAt.map({ now - $0 > trust }) ?? true else {
                         return false
                     }

@@ -9,7 +9,7 @@ struct LocalLoad: Sendable {
     /// The maximum number of unchanged client counts resent per tick, which leaves room for changed ones.
     private static let maxRepeatedClients = 128
 
-    /// The number of the last tick.
+    /// The sequence number of the last gossip interval in which load was sent.
     private(set) var sequence: UInt64 = 0
     private(set) var lastTickAt: Duration?
     private var report = LoadReport()
@@ -58,7 +58,8 @@ struct LocalLoad: Sendable {
     /// - Returns: One message per packet. There is always at least one, with the node's totals.
     mutating func tick(now: Duration, refreshPeriod: Duration, limit: Int, wantsRelay: Bool) -> [LoadMessage] {
         let elapsed = lastTickAt.map { now - $0 } ?? refreshPeriod
-        // 15 % more than the elapsed time calls for, so that late ticks do not make the round longer than the refresh period.
+        // Resend 15 % more entries than the elapsed time requires, so that late timers cannot stretch a full resend
+        // beyond the refresh period.
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
         sequence &+= 1
         lastTickAt = now
@@ -76,8 +77,7 @@ struct LocalLoad: Sendable {
             part.report.inFlight = report.inFlight
             part.report.connections = report.connections
             part.report.accepted = report.accepted
-            // Health reports get at most half of the room at first, so that counts are sent with each tick however many there
-            // are.
+            // Health reports initially get at most half of the packet, so that they never crowd out the request counts.
             var room = limit - Self.overhead
             var half = room / 2
             room -= half

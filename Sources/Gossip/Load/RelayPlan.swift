@@ -1,11 +1,11 @@
 import Base
 
-/// Decides who forwards whose load in a cluster too big for everybody to send to everybody.
+/// Assigns relays for load reports in a cluster that is too large for a full mesh.
 ///
-/// The live members, ordered by a hash, are cut into about sqrt(N) segments. In each tick a member sends its report to one
-/// member of each segment, a different one each time, which forwards the reports that it received to its whole segment. So a
-/// report takes one more hop, a member sends about sqrt(N) packets in a tick instead of N, and each forwarded packet holds the
-/// reports of many members.
+/// The live members, ordered by a hash, are split into about sqrt(N) segments. In each gossip interval a member sends
+/// its report to one member of each segment, a different one each time, which forwards the reports it received to its
+/// whole segment. A report takes one more hop, but a member sends about sqrt(N) packets per interval instead of N, and
+/// each forwarded packet holds the reports of many members.
 struct RelayPlan: Sendable {
     private var version: UInt64?
     private var segments: [[Int]] = []

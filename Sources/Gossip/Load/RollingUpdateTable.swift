@@ -6,7 +6,7 @@ struct RollingUpdateTable: Sendable {
         var value: UInt64
         /// The value that was last sent; nil when none was.
         var lastSent: UInt64?
-        /// How often a 0 was sent since the key vanished.
+        /// How many times the value 0 has been sent since the key was removed.
         var zerosSent = 0
     }
 
@@ -14,7 +14,7 @@ struct RollingUpdateTable: Sendable {
     ///
     /// With 10 % packet loss, the chance of losing all ten is 1 in 10^10.
     static let maxZerosSent = 10
-    /// How many entries ahead a key is looked for before the slower search through a dictionary.
+    /// The number of entries to scan linearly for a key before falling back to a dictionary lookup.
     private static let lookahead = 4
     private var entries: [Entry] = []
     /// The number of entries whose keys were in the last update.
@@ -116,7 +116,7 @@ struct RollingUpdateTable: Sendable {
         }
         if keepsRemoved {
             for entry in passed where old[entry.key] != nil && entry.zerosSent < Self.maxZerosSent {
-                // Kept even if 0 was sent last, since that packet may have been lost.
+                // Keep a removed entry even if its value 0 was already sent, since that packet may have been lost.
                 guard let lastSent = entry.lastSent else { continue }
                 next.append(Entry(key: entry.key, value: 0, lastSent: lastSent, zerosSent: entry.zerosSent))
             }

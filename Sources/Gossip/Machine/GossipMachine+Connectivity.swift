@@ -5,7 +5,7 @@ struct ConnectivityState: Sendable {
     /// The cluster-wide survey that an operator started on this node, if any.
     var survey: ConnectivitySurvey?
 
-    /// When the next step is due; nil when there is nothing to do.
+    /// When the connectivity check or survey next needs the timer, or nil if neither is running.
     var dueAt: Duration? {
         guard let check = check?.dueAt else { return survey?.dueAt }
         return min(check, survey?.dueAt ?? check)
@@ -14,8 +14,8 @@ struct ConnectivityState: Sendable {
 
 /// Connectivity surveys, in which every member probes the others and the operator's node collects the results.
 extension GossipMachine {
-    /// Connectivity checks open no exchange while this many are in progress, which reserves the rest for failure
-    /// detection.
+    /// Connectivity checks open no TCP connection while this many gossip requests are in flight, which reserves
+    /// capacity for failure detection.
     private static let maxConnectivityExchanges = 10
     /// Members that were declared dead within this time may be alive but unreachable, so they are checked too.
     private static let recentlyDeadWindow = Duration.seconds(600)

@@ -48,8 +48,9 @@ extension GossipMachine {
         if seeds.isRoundOver { endJoinRound() } else { timers.nextJoinAt = time + Self.joinAttemptDelay }
     }
 
-    /// When no seed has responded, asks a member that was met in another way, since all seeds may be down; if that fails, starts a
-    /// new round after a pause.
+    /// Ends a join attempt in which no seed responded.
+    ///
+    /// Tries a member that was discovered without the seeds, and otherwise retries the seeds after a delay.
     mutating func endJoinRound() {
         guard lifecycle == .running, !isJoined, seeds.isRoundOver, !exchanges.contains(.join) else { return }
         if seeds.allLeadToSelf {

@@ -9,9 +9,7 @@ extension GossipMachine {
     private static let settlingTime = Duration.seconds(3)
     /// A failed check is repeated after this time.
     private static let retryInterval = Duration.seconds(1)
-    /// A member repeatedly reports failing connections to this node.
-    ///
-    /// After this long without a report, they count as fixed.
+    /// How long after a member's last report of failed TCP connections to this node the problem counts as resolved.
     private static let tcpBlockedExpiry = Duration.seconds(60)
 
     /// Evaluates finished link checks and starts the next one.

@@ -20,14 +20,14 @@ extension GossipMachine {
     ///
     /// They go out with the next load report, or immediately if none was sent recently.
     mutating func setLocal(_ healthReports: [HealthReport]) {
-        if healthReports.count > settings.maxHealthReports { log(.limitReached("opinions")) }
+        if healthReports.count > settings.maxHealthReports { log(.limitReached("health reports")) }
         localLoad.update(healthReports, now: time, max: settings.maxHealthReports)
         if time - (localLoad.lastTickAt ?? .zero) > settings.refreshPeriod { sendLoad() }
     }
 
-    /// Starts a tick.
+    /// Returns the load messages for a new gossip interval.
     ///
-    /// If the set of live members changed, all values are sent so that new members get them.
+    /// If the set of live members changed, all values are included so that new members get them.
     private mutating func tick(limit: Int, wantsRelay: Bool) -> [LoadMessage] {
         let isFullReport = fullReportVersion != table.liveVersion
         fullReportVersion = table.liveVersion
@@ -39,7 +39,7 @@ extension GossipMachine {
         )
     }
 
-    /// Sends this node's load and health reports, straight to everybody or through relays.
+    /// Sends this node's load and health reports to all members, directly or through relays.
     private mutating func sendLoad() {
         guard lifecycle == .running, nameConflict == nil else { return }
         if table.live.count + 1 > settings.maxMesh {

@@ -2,7 +2,7 @@ import Base
 
 /// The state of a node whose name was taken by a newer node.
 struct NameConflictState: Sendable {
-    /// Whether the runner was told to start again under this name, with a later epoch.
+    /// Whether the runner was asked to restart gossip under the same node name with a later epoch.
     var isRestartRequested: Bool
 }
 
@@ -17,8 +17,8 @@ extension GossipMachine {
         guard record.identity.epoch >= localIdentity.epoch else { return }
         if record.identity.epoch > localIdentity.epoch { return loseName(to: record) }
         let incarnation = table.entries[0].incarnation
-        // A record of this node with its present incarnation or a later one would have its present address. So this record
-        // is about another node, which started in the same millisecond.
+        // This node's own record at the current or a later incarnation would have its current address. So this record
+        // describes another node with the same name that started in the same millisecond.
         if record.state == .alive, record.incarnation >= incarnation,
             !record.address.isSameEndpoint(as: table.entries[0].advertisedAddress)
         {
@@ -49,7 +49,7 @@ extension GossipMachine {
         }
     }
 
-    /// Updates the record of the other node that has the name.
+    /// Updates the record of the conflicting node that currently holds this node's name.
     private mutating func updateNameHolder(_ record: MemberRecord) {
         let entry = table.entries[0]
         let isLater = record.identity.epoch > entry.identity.epoch

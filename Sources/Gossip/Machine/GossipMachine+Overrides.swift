@@ -7,7 +7,7 @@ extension GossipMachine {
     /// Applies an override that an operator set on this node.
     mutating func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64?) {
         guard lifecycle != .left else { return }
-        guard hasValidNames(subject) else { return log(.limitReached("length of a name")) }
+        guard hasValidNames(subject) else { return log(.limitReached("pool or backend name length")) }
         let time = clock.next(wall: wallMilliseconds, after: overrides[subject]?.time)
         let backendOverride = BackendOverride(
             subject: subject,
@@ -41,9 +41,9 @@ extension GossipMachine {
     mutating func receive(_ backendOverride: BackendOverride?, isRestored: Bool = false) -> Bool {
         guard let backendOverride else { return false }
         if !clock.observe(backendOverride.time, wall: wallMilliseconds), !isRestored {
-            log(.limitReached("clock of \(backendOverride.origin) far ahead"))
+            log(.limitReached("clock skew of member \(backendOverride.origin)"))
         }
-        // An override that comes from this node's file need not be saved again.
+        // An override restored from disk does not need to be persisted again.
         _ = store(backendOverride, isRestored: isRestored)
         return true
     }

@@ -91,7 +91,7 @@ extension GossipMachine {
         guard isRelevant(head, from: packet.sender) else { return true }
         guard var record = reader.member(after: head) else { return false }
         if record.identity == packet.sender, record.address.isSameEndpoint(as: packet.source) {
-            // The packet's source has the interface of a link-local address, which the record lacks.
+            // Use the packet's source address, which has the IPv6 link-local scope ID that the record lacks.
             record.address = packet.source
         }
         receive(record, from: packet.sender, isTransfer: false)

@@ -31,7 +31,7 @@ extension GossipMachine {
         let partitioned = table.live.filter {
             isPartitioned($0, for: Self.warningDelay) && !table.entries[$0].isTCPOnly
         }
-        // Other checks report a completely isolated node.
+        // A node that is cut off from every member is reported by other checks, not as a partial partition.
         guard partitioned.count < table.live.count else { return }
         let identities = Set(partitioned.map { table.entries[$0].identity })
         for identity in identities.subtracting(links.partitionedMembers).sorted() { log(.linkDown(from: identity)) }

@@ -2,7 +2,7 @@ extension GossipMachine {
     private static let maxProbes = 16
     private static let maxPriorityProbes = 3
     private static let maxRelayedProbes = 64
-    /// For how long after its last load report a silent member is probed ahead of the rotation.
+    /// How long after its last load report a silent member is probed ahead of the round-robin order.
     private static let priorityProbeWindow = Duration.seconds(5)
 
     /// The current ack timeout, scaled by the local health multiplier.
@@ -22,7 +22,7 @@ extension GossipMachine {
             if !probed.contains(slot) { startProbe(slot) }
         } else if !table.live.isEmpty {
             localHealth.recordSuccess()
-            // This node hears all members, so it is healthy and need not prolong its probe period.
+            // Packets from all members arrive, so this node is healthy and uses the normal probe period.
             timers.nextProbeAt = time + settings.probePeriod
         }
         var started = 0
@@ -121,7 +121,7 @@ extension GossipMachine {
         else { return false }
         probes[index].stage = .tcp
         probes[index].exchangeID = id
-        // If only TCP reaches the member, there is no other way to probe it, so the exchange gets its whole timeout.
+        // A member that is reachable only over TCP cannot be probed any other way, so wait for the full TCP timeout.
         let wait = entry.isTCPOnly ? settings.exchangeTimeout : max(probeTimeout() * 2, .milliseconds(250))
         probes[index].deadline = time + wait
         return true
@@ -156,7 +156,8 @@ extension GossipMachine {
     mutating func finishTCPProbe(_ id: UInt64, slot: Int, isAlive: Bool) {
         let index = probes.firstIndex { $0.exchangeID == id }
         if isAlive {
-            // A node whose name is taken gets no indirect probes from others, so it cannot tell packet loss from a blocked path.
+            // A node that lost a name conflict gets no indirect probes from peers, so it cannot tell packet loss from
+            // blocked UDP.
             if !table.entries[slot].isTCPOnly, nameConflict == nil {
                 table.entries[slot].isTCPOnly = true
                 isViewStale = true
@@ -165,7 +166,7 @@ extension GossipMachine {
             if let index { probes.remove(at: index) }
             localHealth.recordSuccess()
         } else if let index {
-            // The stage counts as timed out in the next step.
+            // Expire the probe's current stage at the next step of the state machine.
             probes[index].deadline = time
         }
     }

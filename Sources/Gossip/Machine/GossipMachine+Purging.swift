@@ -17,7 +17,8 @@ extension GossipMachine {
         else { return }
         var record = table.entries[slot].record(now: time)
         if record.state == .left {
-            // Members that know that it has left ignore further records of the same epoch.
+            // Raise the epoch, because peers that already know that the member left ignore further records with the
+            // same epoch.
             record.identity.epoch += 1
             record.incarnation = 0
         }
@@ -29,13 +30,13 @@ extension GossipMachine {
         broadcast(Self.encoded { $0.member(record) }, isForced: true)
     }
 
-    /// Whether a member is about to be forgotten, so that it is not shown any more.
+    /// Whether a dead or departed member is about to be purged and is therefore omitted from the cluster view.
     func isHidden(_ slot: Int) -> Bool {
         let entry = table.entries[slot]
         return slot > 0 && !entry.isLive && time - entry.since >= settings.deadRetention - hiddenPeriod
     }
 
-    /// Whether a record says that a member left so long ago that it is about to be forgotten.
+    /// Whether a record says that a member left so long ago that it is about to be purged from the member table.
     func isRemovalRecord(_ record: MemberRecord) -> Bool {
         record.state == .left && record.ageSeconds >= hideAfterSeconds
     }

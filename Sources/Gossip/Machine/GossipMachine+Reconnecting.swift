@@ -1,7 +1,7 @@
 /// The address of a seed or former member that may be alive but is not known to be.
 private struct ReconnectTarget {
     var address: PeerAddress
-    /// The member that was there; nil for a seed.
+    /// The member table index of the former member at this address, or nil for a seed.
     var memberSlot: Int?
 }
 
@@ -9,7 +9,7 @@ private struct ReconnectTarget {
 extension GossipMachine {
     /// How long members that have left are still pinged, which covers a restart or an upgrade.
     private static let leftRetryWindow = Duration.seconds(600)
-    /// Members that were alive within this time are likelier to come back than others.
+    /// Members that were alive within this time are retried more often, since they are more likely to return.
     private static let recentWindow = Duration.seconds(600)
 
     /// Pings one seed or recently live member, and one member that died earlier.
@@ -21,7 +21,7 @@ extension GossipMachine {
         var recent: [ReconnectTarget] = []
         var others: [ReconnectTarget] = []
         for slot in table.gone where slot > 0 {
-            // A member that has left may have restarted, and may find nobody if all seeds are down.
+            // Departed members are pinged too: one that has restarted cannot find the cluster if all seeds are down.
             let entry = table.entries[slot]
             guard entry.state == .dead || time - entry.since < Self.leftRetryWindow else { continue }
             let isRecent = entry.lastLiveAt.map { time - $0 < Self.recentWindow } ?? false

@@ -2,12 +2,12 @@
 struct MergedChanges: Sendable {
     /// Members whose records changed.
     var memberSlots: [Int] = []
-    /// Overrides that were new.
+    /// The backend overrides that the merge added or updated.
     var overrides: [BackendOverride] = []
 }
 
 extension GossipMachine {
-    /// Whether a record's head shows that the rest is worth decoding.
+    /// Whether a member record's identity, incarnation and state may hold new information, so the rest must be decoded.
     func isRelevant(_ head: MemberRecordHead, from sender: MemberIdentity) -> Bool {
         guard head.identity.name != localIdentity.name, let slot = table.slot(of: head.identity.name) else {
             return true
@@ -70,7 +70,7 @@ extension GossipMachine {
     private mutating func addMember(_ record: MemberRecord, isTransfer: Bool) {
         if mayBePurgedByPeers(record) { return }
         if table.count >= settings.maxMembers {
-            // A live member takes the place of the one that has been gone for longest.
+            // The table is full, so a live member evicts the member that died or left earliest.
             guard record.state.isLive, let oldest = table.longestGoneSlot else { return log(.limitReached("members")) }
             purgeMember(oldest)
         }
@@ -108,7 +108,8 @@ extension GossipMachine {
         guard entry.isLive else { return scheduleVerification(record, about: entry) }
         guard record.incarnation >= entry.incarnation else { return }
         if entry.wasSeen(since: time - settings.probePeriod) {
-            // Others do not hear the member, but this node does: it is told of the suspicion, so that it can refute it.
+            // Peers suspect the member, but its packets reach this node. Forward the suspicion so that the member can
+            // refute it.
             return notify(slot, of: record)
         }
         if record.incarnation > entry.incarnation {
@@ -190,7 +191,7 @@ extension GossipMachine {
         if !old.isLive, record.state.isLive { synchronize(with: slot) }
     }
 
-    /// Forgets a member that is not live.
+    /// Removes a dead or departed member from the member table.
     mutating func purgeMember(_ slot: Int) {
         table.purge(slot)
         probes.removeAll { $0.memberSlot == slot }

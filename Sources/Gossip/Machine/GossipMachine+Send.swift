@@ -8,7 +8,7 @@ struct Rebroadcast: Sendable {
 }
 
 extension GossipMachine {
-    /// This node's own record; while its name is taken, that of the node that has the name.
+    /// This node's member record or, after losing a name conflict, the record of the node that holds the name.
     var localRecord: MemberRecord { table.entries[0].record(now: time) }
 
     /// How often an update is sent: `retransmitFactor * ceil(log10(N + 1))`.

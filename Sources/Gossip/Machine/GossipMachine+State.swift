@@ -20,7 +20,7 @@ extension GossipMachine {
                 isWhole = writer.member(table.entries[slot].record(now: time))
             }
         } else {
-            // The receiver needs the sender's record in any case.
+            // Always include this node's own member record, regardless of the requested sections.
             writer.member(localRecord)
         }
         if sections.contains(.overrides), isWhole {
@@ -37,7 +37,7 @@ extension GossipMachine {
                 isWhole = write(healthReports, of: table.entries[slot].identity, &writer)
             }
         }
-        if !isWhole { log(.limitReached("size of a transfer")) }
+        if !isWhole { log(.limitReached("state transfer size")) }
         return writer.bytes
     }
 

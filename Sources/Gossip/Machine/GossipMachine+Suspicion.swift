@@ -88,7 +88,7 @@ extension GossipMachine {
     /// The incarnation for this node's next announcement.
     var nextIncarnation: UInt64 { min(table.entries[0].incarnation + 1, PayloadFormat.maxIncarnation) }
 
-    /// A member's name by its hash; empty when it is not known.
+    /// Returns the name of the member with this name hash, or an empty string if there is none.
     func name(ofHash hash: UInt64) -> String {
         table.slot(ofHash: hash).map { table.entries[$0].identity.name } ?? ""
     }

@@ -9,7 +9,7 @@ struct GossipTimers: Sendable {
     var nextDigestAt = Duration.zero
     /// When dead members and seeds are pinged next.
     var nextReconnectAt = Duration.zero
-    /// How often dead members and seeds were pinged.
+    /// The number of reconnect attempts to dead members and seeds so far.
     var reconnectCount = 0
     /// When the next seeds are contacted.
     ///
@@ -24,12 +24,12 @@ struct GossipTimers: Sendable {
 extension GossipMachine {
     /// A timer this late means that the process stalled, so missing acks say nothing about peers.
     private var stallThreshold: Duration { settings.probePeriod * 2 }
-    /// A timer this late extends all deadlines by the delay.
+    /// A timer that fires at least this late extends the pending timeouts by its delay.
     private static let lateTimerThreshold = Duration.milliseconds(100)
     /// The minimum time left on any deadline after a late timer, since responses may still be unread.
     private static let lateTimerGracePeriod = Duration.milliseconds(50)
 
-    /// Sets the time to that of an event, and makes up for late timers.
+    /// Advances the state machine's clock to an event's time and compensates for timers that fired late.
     mutating func advance(to moment: GossipTime) {
         time = max(moment.monotonic, time)
         wallMilliseconds = moment.wallMilliseconds

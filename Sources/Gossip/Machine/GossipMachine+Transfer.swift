@@ -1,8 +1,8 @@
 import Base
 
 extension GossipMachine {
-    /// The runner reports the end of an exchange within ``GossipSettings/exchangeTimeout``; after this many timeouts without a
-    /// report it counts as failed.
+    /// The multiple of ``GossipSettings/exchangeTimeout`` after which a TCP request fails even if the runner has
+    /// reported no result.
     private static let exchangeTimeoutFactor = 3
     /// If a merge changes more members than this, only the sender's record is gossiped, since peers already know the
     /// rest.
@@ -26,7 +26,7 @@ extension GossipMachine {
         var isMalformed = false
     }
 
-    /// The digests of the tables.
+    /// The hashes of the member table and the override store, which peers compare to detect divergence.
     var digest: Digest {
         Digest(
             members: table.digest,
@@ -35,7 +35,9 @@ extension GossipMachine {
         )
     }
 
-    /// The digests to send to the member in a slot; nil for an unknown member.
+    /// Returns the table hashes to send to a member.
+    ///
+    /// `slot` is its member table index, or nil if it is unknown.
     func digest(for slot: Int?) -> Digest {
         var digest = digest
         if slot.map({ supportedProtocol(by: $0) < GossipProtocol.backendAdditions }) ?? true { digest.additions = nil }
@@ -89,7 +91,8 @@ extension GossipMachine {
             table.entries[slot].identity == sender
         else { return false }
         var mine = digest
-        // The member does not support additions, or does not know yet that this node does.
+        // The member does not support runtime backend additions, or does not know yet that this node does, so skip
+        // their hash.
         if theirs.additions == nil { mine.additions = nil }
         let sections = antiEntropy.compare(
             mine: mine,
@@ -149,7 +152,8 @@ extension GossipMachine {
         if let slot = table.slot(of: sender.name), slot > 0,
             table.entries[slot].state != .alive || table.entries[slot].identity.epoch > sender.epoch
         {
-            // This is how the sender learns that it must refute an accusation, or that its name is taken.
+            // Send the requester its own record, from which it learns that it is suspected or that another node has its
+            // name.
             writer.member(table.entries[slot].record(now: time))
         }
         return writer.bytes
@@ -168,8 +172,8 @@ extension GossipMachine {
         case .join:
             guard content.isResponse else { return endJoinRound() }
             markJoined()
-            // The request did not contain the additions that this node had saved, since it was not known whether the member
-            // supports them.
+            // The request omitted this node's saved backend additions, since the member's protocol version was still
+            // unknown.
             if content.additionsHash != overrides.digest(of: .addition), case .live(let slot) = table.status(of: sender)
             {
                 synchronize(with: slot)

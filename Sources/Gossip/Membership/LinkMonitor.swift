@@ -1,6 +1,7 @@
 extension LinkFailure {
-    /// After this many failures in a row the traffic counts as blocked: packets are lost now and then, connections hardly ever
-    /// fail.
+    /// The number of consecutive failed checks after which the traffic counts as blocked.
+    ///
+    /// Occasional UDP packet loss is normal, while TCP connections rarely fail.
     fileprivate var failureThreshold: Int {
         switch self {
         case .tcpBlocked: 3
@@ -46,7 +47,8 @@ struct LinkCheck: Sendable {
     var smallPingSequence: UInt64?
     /// The acknowledged sequence numbers.
     var ackedSequences: Set<UInt64> = []
-    /// The TCP exchange, until it has ended; nil also when too many exchanges were in progress.
+    /// The ID of the pending TCP probe, or nil if it has finished or was skipped because too many requests were in
+    /// flight.
     var exchangeID: UInt64?
     /// Whether the TCP probe succeeded, or nil if not yet known.
     var isTCPAcked: Bool?
@@ -58,7 +60,7 @@ struct LinkCheck: Sendable {
     /// Whether the small packet was acknowledged; nil when there is none.
     var isSmallAcked: Bool? { smallPingSequence.map(ackedSequences.contains) }
 
-    /// Whether there is nothing more to wait for.
+    /// Whether all UDP and TCP probes of this check have completed or timed out.
     func isFinished(at now: Duration, within timeout: Duration) -> Bool {
         let arePacketsOver = isFullAcked && isSmallAcked ?? true || now - startedAt >= Self.packetTimeout
         return arePacketsOver && exchangeID == nil || now - startedAt >= timeout
@@ -88,7 +90,7 @@ struct LinkMonitor: Sendable {
     var tcpBlockedAt: Duration?
     /// When unsolicited packets stopped reaching this node, though replies still do.
     var unreachableSince: Duration?
-    /// The latest pings to addresses that are not in use.
+    /// The most recent pings to members' alternate addresses.
     private var addressProbes: [AlternateAddressProbe] = []
 
     /// Remembers a ping to another address; the oldest one is forgotten when there are too many.

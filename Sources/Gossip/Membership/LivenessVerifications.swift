@@ -3,7 +3,7 @@
 /// Each is pinged a few times, and only a direct ack revives it.
 struct LivenessVerifications: Sendable {
     struct Item: Sendable {
-        /// The member that is said to be alive.
+        /// The member that is marked dead locally but that a peer reports as alive.
         var identity: MemberIdentity
         var address: PeerAddress
         var tries = 0

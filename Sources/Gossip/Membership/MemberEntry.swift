@@ -32,20 +32,20 @@ struct MemberEntry: Sendable {
     ///
     /// A member that stops sending them is probed immediately.
     var lastLoadReportAt: Duration?
-    /// The tick of the last load accepted.
+    /// The sequence number of the last load message accepted from the member.
     var loadSequence: UInt64?
-    /// Hashes of the bucket usage received in that tick.
+    /// Hashes of the rate limit usage received with ``loadSequence``.
     ///
     /// Usage is additive, so relayed duplicates must be detected.
     var seenBucketUses: [UInt64] = []
-    /// The earliest time to resend the member an accusation against it.
+    /// The earliest time at which the member is notified again that it is suspected or marked dead.
     var nextAccusationAt = Duration.zero
     /// Which types of traffic reach the member.
     var link = LinkState()
     var healthReports = HealthReportTable()
     /// This entry's contribution to the table's digest.
     var digestContribution: UInt64 = 0
-    /// Whether the slot is free, since the member was forgotten.
+    /// Whether the member was purged, so that this table entry can be reused.
     var isPurged = false
 
     /// Creates an entry from a record.
@@ -66,7 +66,7 @@ struct MemberEntry: Sendable {
 
     var isLive: Bool { state.isLive && !isPurged }
 
-    /// The record to send to others now.
+    /// Returns the member's current record for gossiping to peers.
     func record(now: Duration) -> MemberRecord {
         MemberRecord(
             identity: identity,

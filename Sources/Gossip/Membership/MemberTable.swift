@@ -21,7 +21,7 @@ struct MemberTable: Sendable {
     ///
     /// Slots of purged members are reused.
     var entries: [MemberEntry]
-    /// Slots of the live members, without the node's own.
+    /// The table indices of the live members, excluding this node.
     private(set) var live: [Int] = []
     /// Incremented whenever the set of live members changes.
     private(set) var liveVersion: UInt64 = 0
@@ -150,6 +150,6 @@ struct MemberTable: Sendable {
         }
     }
 
-    /// The position of a name in ``sorted``, or the one to insert it at.
+    /// The index or insertion point of a member name in ``sortedSlots``.
     private func position(of name: String) -> Int { sortedSlots.partitionPoint { entries[$0].identity.name >= name } }
 }

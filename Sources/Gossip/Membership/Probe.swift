@@ -14,9 +14,9 @@ struct Probe: Sendable {
         case tcp
     }
 
-    /// The slot of the member that is probed.
+    /// The member table index of the probed member.
     var memberSlot: Int
-    /// The epoch of that member.
+    /// The probed member's epoch, which identifies its process across restarts.
     var epoch: UInt64
     /// The sequence number, echoed in acks.
     var sequence: UInt64
@@ -27,11 +27,11 @@ struct Probe: Sendable {
     var indirectProberCount = 0
     /// The number of indirect probers that got no ack.
     var nackCount = 0
-    /// The TCP exchange of the TCP probe.
+    /// The ID of the TCP request, once the probe has fallen back to TCP.
     var exchangeID: UInt64?
 }
 
-/// A ping sent for another member.
+/// An indirect ping that this node sends on behalf of another member.
 struct RelayedProbe: Sendable {
     /// The sequence number of this node's ping to the target.
     var sequence: UInt64

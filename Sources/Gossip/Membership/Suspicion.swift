@@ -1,10 +1,12 @@
-/// A suspect's time to refute; it shrinks with each independent accusation (Lifeguard, LHA-Suspicion).
+/// The timer within which a suspected member must prove that it is alive.
+///
+/// It shrinks with each independent confirmation (Lifeguard, LHA-Suspicion).
 struct Suspicion: Sendable {
     let memberSlot: Int
     let epoch: UInt64
     /// The suspected incarnation.
     var incarnation: UInt64
-    /// When the first accusation came.
+    /// When the member was first reported as suspect.
     var startedAt: Duration
     /// Hashes of the accusers' names.
     private(set) var accuserHashes: [UInt64]

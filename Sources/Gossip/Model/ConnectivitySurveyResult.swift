@@ -23,9 +23,9 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
 
     /// The network path from one member to another.
     package struct Path: Sendable, Equatable {
-        /// The name of the member that sends.
+        /// The name of the source member.
         package var from: String
-        /// The name of the member that is to be reached.
+        /// The name of the destination member.
         package var to: String
         /// Whether UDP packets get through; nil when that was not found out.
         package var udp: Bool?

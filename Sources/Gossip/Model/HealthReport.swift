@@ -1,7 +1,7 @@
 /// One member's active health check result for a backend.
 package struct HealthReport: Sendable, Equatable {
     package var key: BackendKey
-    /// Whether the backend is up by the member's thresholds.
+    /// Whether the backend is healthy according to the reporting member's health check thresholds.
     package var isUp: Bool
     /// The number of consecutive check results that agree with ``isUp``.
     package var streak: UInt16

@@ -30,7 +30,7 @@ package struct LoadReport: Sendable, Equatable {
     /// The member's consumption from one rate limit bucket since its last report.
     package struct BucketUse: Sendable, Equatable {
         package var key: BucketKey
-        /// The time in which the bucket refills by that amount, in microseconds.
+        /// The consumed tokens, expressed as the time in microseconds that the bucket needs to refill them.
         package var microseconds: UInt64
 
         package init(key: BucketKey, microseconds: UInt64) {
@@ -44,7 +44,7 @@ package struct LoadReport: Sendable, Equatable {
         package var key: ClientCountKey
         /// The client's connections at this member, capped at ``maxCount``.
         package var count: UInt32
-        /// Whether the member requests the other members' counts.
+        /// Whether the sender asks the other members to report their connection counts for this client.
         package var wantsCounts: Bool
 
         /// The highest count on the wire, which exceeds any limit.

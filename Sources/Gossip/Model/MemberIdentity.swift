@@ -26,19 +26,22 @@ package struct MemberIdentity: Hashable, Sendable, Comparable {
 /// one time in eight.
 extension MemberIdentity {
     private static let reclaimEpochMultiple: UInt64 = 8
-    /// The number of epochs that a node may choose from: two nodes that take one name back at the same time need different ones.
+    /// The number of epochs to pick from at random when reclaiming a name, so that two nodes doing so at once are
+    /// likely to differ.
     private static let reclaimEpochCount: UInt64 = 64
     /// How far a reclaiming epoch may be ahead of the newcomer's, in milliseconds.
     ///
     /// The older node may have reclaimed the name from other newcomers in the meantime.
     private static let maxReclaimEpochGap: UInt64 = 10_000
 
-    /// The epoch of a process that begins at a moment, in milliseconds since 1970.
+    /// Returns the epoch for a process that starts at the given Unix time in milliseconds.
     package static func epoch(beginningAt milliseconds: UInt64) -> UInt64 {
         milliseconds.isMultiple(of: reclaimEpochMultiple) ? milliseconds + 1 : milliseconds
     }
 
-    /// The identity with which the older node takes its name back from this newcomer; `random` is any number.
+    /// Returns the identity with which an older node reclaims its name from this newer one.
+    ///
+    /// `random` selects the epoch.
     package func reclaimingIdentity(random: UInt64) -> MemberIdentity {
         MemberIdentity(
             name: name,
@@ -46,7 +49,8 @@ extension MemberIdentity {
         )
     }
 
-    /// Whether this is the older node, which has taken its name back from `newcomer` or from one that began soon after it.
+    /// Whether this identity is an older node that reclaimed its name from `newcomer`, or from a node started soon
+    /// after it.
     package func hasReclaimedName(from newcomer: MemberIdentity) -> Bool {
         epoch.isMultiple(of: Self.reclaimEpochMultiple) && epoch > newcomer.epoch
             && epoch - newcomer.epoch <= Self.maxReclaimEpochGap

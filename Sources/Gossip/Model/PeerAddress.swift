@@ -6,7 +6,9 @@ package struct PeerAddress: Hashable, Sendable {
     package let bytes: [UInt8]
     /// The port, 1 to 65535.
     package let port: UInt16
-    /// The interface of a link-local IPv6 address, 0 for any other; means something on this host only, and is not sent.
+    /// The IPv6 scope ID of a link-local address, otherwise 0.
+    ///
+    /// It is valid only on this host and is not sent.
     package let scope: UInt32
 
     /// Creates an address, or returns nil unless there are 4 or 16 bytes and the port is nonzero.

@@ -11,7 +11,7 @@ package struct PeerLookupResult: Sendable, Equatable {
         }
 
         package var kind: Kind
-        /// The name, at most 255 bytes.
+        /// The name to look up, at most 255 bytes.
         package var name: String
 
         package init(_ kind: Kind, of name: String) {

@@ -82,7 +82,7 @@ package struct BackendOverride: Sendable, Hashable {
         isPermanent ? nil : expiry.map { $0 > wall ? $0 - wall : 0 }
     }
 
-    /// Whether this override replaces another about the same subject.
+    /// Whether this override replaces `other`, which is for the same backend and property.
     package func wins(over other: BackendOverride) -> Bool {
         time == other.time ? origin > other.origin : time > other.time
     }
@@ -90,7 +90,7 @@ package struct BackendOverride: Sendable, Hashable {
     /// Whether the override was cleared or has expired.
     func isInactive(wall: UInt64) -> Bool { value == nil || expiry.map { $0 <= wall } ?? false }
 
-    /// A hash that is the same on every node.
+    /// A hash of the override that is the same on every node, used in the anti-entropy digest.
     var hash: UInt64 {
         var hash = HashMixer.combine(subject.hash, time.milliseconds)
         hash = HashMixer.combine(hash, UInt64(time.counter))
@@ -146,7 +146,7 @@ extension BackendOverride {
 }
 
 extension BackendOverride.Subject {
-    /// A hash that is the same on every node.
+    /// A hash of the pool, backend and property that is the same on every node.
     var hash: UInt64 {
         HashMixer.combine(HashMixer.combine(HashMixer.hash(pool), HashMixer.hash(backend)), UInt64(property.rawValue))
     }

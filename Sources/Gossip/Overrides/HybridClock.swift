@@ -1,7 +1,7 @@
 /// The hybrid logical clock that orders overrides: the later of the wall clock and the latest observed timestamp.
 ///
-/// Timestamps more than ``maxSkew`` ahead of the local wall clock are ignored, so one fast clock cannot advance the
-/// others.
+/// Timestamps more than ``maxSkewMilliseconds`` ahead of the local wall clock are ignored, so one fast clock cannot
+/// advance the others.
 struct HybridClock: Sendable {
     /// How far a remote timestamp may be ahead of the local wall clock, in milliseconds.
     static let maxSkew: UInt64 = 3_600_000
@@ -35,7 +35,7 @@ struct HybridClock: Sendable {
 package struct HybridTime: Hashable, Sendable, Comparable {
     /// The latest time that the creating node had observed, in milliseconds since 1970.
     package var milliseconds: UInt64
-    /// Order within the millisecond.
+    /// The logical counter that orders timestamps within the same millisecond.
     package var counter: UInt32
 
     package init(milliseconds: UInt64, counter: UInt32 = 0) {

@@ -4,7 +4,7 @@ import Base
 struct OverrideStore: Sendable {
     /// The result of adding an override.
     enum Outcome: Sendable, Equatable {
-        /// The override is now the current one for its subject.
+        /// The override is now the current one for its backend and property.
         case stored
         /// The override is a duplicate, or older than the stored one.
         case duplicateOrStale
@@ -22,7 +22,7 @@ struct OverrideStore: Sendable {
     private let retention: UInt64
     /// The wall clock at the last call of ``expire(wall:)``.
     private var lastExpiryCheck: UInt64 = 0
-    /// The last result of ``takeActive(wall:)``, or nil before the first call.
+    /// The active overrides as last published, or nil before the first publication.
     private var lastPublished: [BackendOverride]?
     /// Whether the active overrides may have changed since they were last published.
     private var needsPublish = true

@@ -16,21 +16,21 @@ struct PeerResolver: Sendable {
     /// If none are left, outstanding answers are still awaited.
     private static let timeout = Duration.seconds(1)
 
-    /// The questions of the current search, each with the most recent answer so far.
+    /// The DNS questions in the current batch, each with the freshest answer so far.
     private var activeLookups: [(question: PeerLookupResult.Question, best: PeerLookupResult?)] = []
     private var queuedQuestions: [PeerLookupResult.Question] = []
-    /// Hashes of the names of the members that were asked in the current search.
+    /// The name hashes of the members already queried for the current batch of lookups.
     private var queriedMembers: Set<UInt64> = []
     /// The queried members that have not responded yet.
     private var pendingMembers: Set<UInt64> = []
-    /// The number of the current search, by which late answers to earlier ones are recognized.
+    /// The ID of the current batch of lookups, used to recognize late answers to earlier batches.
     private(set) var searchID = 0
-    /// When the next step is due; nil when there is nothing to do, or only an answer to wait for.
+    /// When the resolver next queries members, or nil if it is idle or only waiting for answers.
     private(set) var dueAt: Duration?
 
     var questions: [PeerLookupResult.Question] { activeLookups.map(\.question) }
 
-    /// Adds a question for the next search, unless it is being asked already.
+    /// Queues a DNS question for the next batch, unless it is already pending.
     mutating func add(_ question: PeerLookupResult.Question, now: Duration) {
         guard !queuedQuestions.contains(question), !activeLookups.contains(where: { $0.question == question }) else {
             return
@@ -39,9 +39,9 @@ struct PeerResolver: Sendable {
         if dueAt == nil { dueAt = now + Self.batchDelay }
     }
 
-    /// Removes the questions that have an answer; when none is left, begins the next search.
+    /// Removes the answered DNS questions, and starts the next batch if none remain.
     ///
-    /// - Returns: These questions, each with its most recent answer.
+    /// - Returns: The answered questions, each with its freshest answer.
     mutating func takeResolved() -> [(question: PeerLookupResult.Question, list: PeerLookupResult)] {
         let found = activeLookups.compactMap { item in item.best.map { (question: item.question, list: $0) } }
         activeLookups.removeAll { $0.best != nil }
@@ -59,14 +59,14 @@ struct PeerResolver: Sendable {
         queriedMembers.count < Self.maxMembers && !queriedMembers.contains(member)
     }
 
-    /// Records that a member was asked in the current search.
+    /// Records that a member was queried for the current batch of lookups.
     mutating func markQueried(_ member: UInt64, now: Duration) {
         queriedMembers.insert(member)
         pendingMembers.insert(member)
         dueAt = now + Self.timeout
     }
 
-    /// Records a member's answers to a search.
+    /// Records a member's answers to a batch of lookups.
     ///
     /// `member` is a name hash, and `lists` is empty if the request failed.
     mutating func receive(
@@ -84,9 +84,9 @@ struct PeerResolver: Sendable {
         if pendingMembers.isEmpty || dueAt == nil { dueAt = now }
     }
 
-    /// Ends the current search if no answer is awaited any more; for when there is no other member to ask.
+    /// Ends the current batch of lookups once no member is left to query and no answer is pending.
     ///
-    /// - Returns: The questions that remain without an answer.
+    /// - Returns: The unanswered DNS questions.
     mutating func abandonSearch(now: Duration) -> [PeerLookupResult.Question] {
         guard pendingMembers.isEmpty else { return [] }
         let questions = questions

@@ -35,7 +35,7 @@ package struct KeyID: Hashable, Sendable, CustomStringConvertible {
         self.rawValue = rawValue
     }
 
-    /// Hashes a secret, or the context that replaces it in an insecure cluster.
+    /// Derives the ID by hashing a cluster key or, in an insecure cluster, the ``SealContext`` bytes.
     init(of bytes: [UInt8]) {
         let hash = SHA256.hash(Array("apus key id".utf8) + bytes)
         rawValue = hash.prefix(4).reduce(0) { $0 << 8 | UInt32($1) }

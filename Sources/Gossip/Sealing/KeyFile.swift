@@ -40,7 +40,7 @@ package enum KeyFile {
         return ring
     }
 
-    /// The key of a line; nil when it holds none.
+    /// Parses the cluster key on one line of the file, yielding nil for a blank or comment line.
     private static func key(of line: ArraySlice<UInt8>) -> Result<ClusterKey?, KeyFileError.Problem> {
         let content = line.prefix { $0 != UInt8(ascii: "#") }
         let start = content.drop { isBlank($0) }
@@ -49,7 +49,7 @@ package enum KeyFile {
         guard !text.isEmpty else { return .success(nil) }
         guard let bytes = Base64.decode(Array(text)) else { return .failure(.notBase64(characters: text.count)) }
         guard let key = ClusterKey(bytes: bytes) else { return .failure(.wrongSize(bytes: bytes.count)) }
-        // A key of equal bytes comes from an example, not from a random generator.
+        // A cluster key whose bytes are all equal is a placeholder, not randomly generated.
         guard bytes.contains(where: { $0 != bytes[0] }) else { return .failure(.weakKey) }
         return .success(key)
     }

@@ -23,7 +23,7 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
         ///
         /// The value says what it is.
         case notRegularFile(String)
-        /// The file is larger than any key file.
+        /// The file exceeds ``KeyFile/maxSize``.
         case tooLarge
         /// The file holds no key.
         case noKey

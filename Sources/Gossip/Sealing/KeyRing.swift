@@ -28,7 +28,7 @@ package struct KeyRing: Sendable, Equatable {
     }
 }
 
-/// Whether a cluster's packets are sealed.
+/// Whether a cluster's gossip traffic is encrypted and authenticated.
 package enum ClusterSecurity: Sendable, Equatable {
     /// Packets are encrypted and authenticated with these keys.
     case sealed(KeyRing)

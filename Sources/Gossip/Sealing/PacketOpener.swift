@@ -132,7 +132,7 @@ package struct PacketOpener: Sendable {
         }
     }
 
-    /// All checks that need no cryptography.
+    /// Runs the header checks that need no cryptography.
     private func validateHeader(
         _ bytes: [UInt8],
         as kind: SealKind,
@@ -159,7 +159,7 @@ package struct PacketOpener: Sendable {
         }
     }
 
-    /// The latest epoch of a name, as far as this node knows.
+    /// The latest epoch (process start time) known for the node with this name.
     private func latestEpoch(of name: String) -> UInt64? {
         let heard = senders[name]?.epoch
         return name == localIdentity.name ? max(heard ?? 0, localIdentity.epoch) : heard

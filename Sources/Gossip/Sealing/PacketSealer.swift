@@ -12,7 +12,7 @@ package struct PacketSealer: Sendable {
     private let maxFrame: Int
     private var security: ClusterSecurity
     private var key: SymmetricKey?
-    /// The next counter of each kind.
+    /// The next nonce counter for each ``SealKind``.
     private var counters = [UInt64](repeating: 0, count: SealKind.allCases.count)
 
     /// Creates a sealer for TCP payloads of up to `maxTransfer` bytes.
@@ -47,7 +47,7 @@ package struct PacketSealer: Sendable {
         counters = [UInt64](repeating: 0, count: counters.count)
     }
 
-    /// Changes the keys; the counters continue.
+    /// Replaces the cluster keys without resetting the nonce counters.
     package mutating func replaceKeys(_ ring: KeyRing) {
         security = .sealed(ring)
         key = Self.deriveKey(security, localIdentity)

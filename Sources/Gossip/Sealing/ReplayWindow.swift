@@ -42,7 +42,7 @@ struct ReplayWindow: Sendable, Equatable {
         bitmap[word] |= bit
     }
 
-    /// Clears the bits of the counters that the window moves onto.
+    /// Clears the bitmap entries for the counters that enter the replay window as it advances.
     private mutating func clearBits(from first: UInt64, count: UInt64) {
         guard count < Self.size else {
             for index in bitmap.indices { bitmap[index] = 0 }

@@ -39,7 +39,7 @@ struct SealContext: Sendable {
 enum SealCipher {
     private static let salt = Array("apus gossip 1".utf8)
 
-    /// The key of a sender with one epoch (HKDF-SHA256, RFC 5869).
+    /// Derives the encryption key for one sender name and epoch from the cluster key (HKDF-SHA256, RFC 5869).
     static func deriveKey(_ key: ClusterKey, sender: MemberIdentity) -> SymmetricKey {
         var info = Array(sender.name.utf8)
         info.appendBigEndian(sender.epoch)

@@ -19,13 +19,13 @@ package struct SealHeader: Sendable, Equatable {
     /// The ID of the sealing key or, in an insecure cluster, a checksum of the context.
     var key: KeyID
     var sender: MemberIdentity
-    /// Counts the sender's payloads of this kind since its epoch.
+    /// The sender's sequence number for this message kind, used in the nonce and for replay detection.
     var counter: UInt64
 
     /// The header size for a sender with this name.
     static func size(name: String) -> Int { fixedSize + name.utf8.count }
 
-    /// The header's bytes, with room for a payload.
+    /// Serializes the header, reserving capacity for the payload that follows.
     func bytes(reserving payload: Int) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(Self.size(name: sender.name) + payload + Self.tagSize)

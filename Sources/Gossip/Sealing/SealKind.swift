@@ -3,9 +3,9 @@
 /// It is authenticated, so one type cannot be passed off as another.
 package enum SealKind: UInt8, Sendable, Hashable, CaseIterable {
     case packet = 0
-    /// The frame that begins an exchange over TCP.
+    /// A request frame sent over TCP.
     case request = 1
-    /// The frame that ends an exchange.
+    /// A response frame sent over TCP.
     ///
     /// It is bound to its request, so an earlier response cannot be replayed.
     case response = 2

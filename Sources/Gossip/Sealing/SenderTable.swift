@@ -9,11 +9,13 @@ struct SenderTable: Sendable {
     /// The state for one sender's latest epoch.
     struct SenderState: Sendable {
         let epoch: UInt64
-        /// Counters seen, by kind; responses are bound to their request and need none.
+        /// The anti-replay window for each message kind.
+        ///
+        /// Responses are bound to their request and need none.
         private var windows: [SealKind: ReplayWindow] = [:]
         /// Derived keys, one for each key of the ring that the sender used.
         var keys: [KeyID: SymmetricKey] = [:]
-        /// The table's count of accepted payloads when this sender was last seen.
+        /// A logical timestamp of the sender's last accepted payload, used for LRU eviction.
         fileprivate var lastUse: UInt64 = 0
 
         init(epoch: UInt64) {

@@ -60,7 +60,7 @@ struct PendingExchanges: Sendable {
         return lastID
     }
 
-    /// Removes and returns the request with this number.
+    /// Removes and returns the pending TCP request with this ID.
     mutating func close(_ id: UInt64) -> Pending? {
         guard let index = pending.firstIndex(where: { $0.id == id }) else { return nil }
         return pending.remove(at: index)

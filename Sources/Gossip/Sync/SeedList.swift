@@ -16,7 +16,7 @@ struct SeedList: Sendable {
     /// All seeds but this node's own address.
     var remoteAddresses: [PeerAddress] { addresses.filter { !$0.isSameEndpoint(as: localAddress) } }
 
-    /// Whether every seed led back to this node.
+    /// Whether every seed address turned out to be this node itself.
     var allLeadToSelf: Bool { remoteAddresses.allSatisfy(selfAddresses.contains) }
 
     /// Whether every seed has been tried in this round.

@@ -67,7 +67,7 @@ import Testing
         let healthReports = (0..<9).map {
             HealthReport(key: BackendKey(rawValue: UInt64($0)), isUp: true, streak: 1, ageMilliseconds: 0)
         }
-        #expect(harness.step(.healthReports(healthReports)).notes == [.limitReached("opinions")])
+        #expect(harness.step(.healthReports(healthReports)).notes == [.limitReached("health reports")])
         #expect(harness.step(.load(LoadReport())).sent(to: 1).compactMap(\.load).flatMap(\.healthReports).count == 5)
     }
 

@@ -64,7 +64,7 @@ import Testing
     @Test func a_clock_far_ahead_does_not_pull_the_others_with_it_and_can_be_overruled() {
         var harness = GossipHarness.running(1)
         let effects = harness.deliver(1) { $0.override(backendOverride(1, at: 900 * Int64(hour))) }
-        #expect(effects.notes == [.limitReached("clock of m1 far ahead")])
+        #expect(effects.notes == [.limitReached("clock skew of member m1")])
         let other = BackendOverride.Subject(pool: "p", backend: "c", property: .drain)
         let made = harness.step(.setOverride(other, value: 1, expiry: nil)).views.last?.overrides.last?.time
         #expect(
@@ -188,7 +188,7 @@ import Testing
         var harness = GossipHarness.running(0)
         let long = BackendOverride.Subject(pool: String(repeating: "x", count: 256), backend: "b", property: .drain)
         let effects = harness.step(.setOverride(long, value: 1, expiry: nil))
-        #expect(effects == [.log(.limitReached("length of a name"))])
+        #expect(effects == [.log(.limitReached("pool or backend name length"))])
     }
 
     @Test func an_override_reaches_everybody_fast_in_spite_of_loss() {

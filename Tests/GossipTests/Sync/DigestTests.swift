@@ -149,7 +149,7 @@ import Testing
         #expect(DecodedGossipMessage.all(payload).compactMap(\.member).count == 41)
         let overrides = DecodedGossipMessage.all(payload).compactMap(\.backendOverride).count
         #expect(overrides > 10 && overrides < 200)
-        #expect(effects.notes == [.limitReached("size of a transfer")])
+        #expect(effects.notes == [.limitReached("state transfer size")])
     }
 
     @Test func forwarded_health_reports_do_not_replace_newer_ones() {
