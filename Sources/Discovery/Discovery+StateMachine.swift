@@ -2,7 +2,8 @@ import ApusConfiguration
 import Base
 
 extension Discovery {
-    /// Tracks the lists that provide pools' backends, the lookups that are due, and unreported changes.
+    /// Tracks each pool's discovery sources (DNS, files and URLs), the lookups that are due, and unreported backend
+    /// changes.
     struct StateMachine: Sendable {
         /// A lookup to start.
         enum Lookup: Sendable, Equatable {
@@ -42,16 +43,16 @@ extension Discovery {
             /// The backends that were last reported to the caller; nil for none.
             var reportedBackends: [Pool.Backend]?
             var omittedBackends: [String] = []
-            /// The backends made from hosts with several addresses.
+            /// The per-address backends of each hostname that resolves to several addresses.
             var expansions: [Endpoint: HostExpansion] = [:]
             /// When the new backend list became incomplete because some hosts were unresolved.
             var partialSince: ContinuousClock.Instant?
-            /// Whether all required lists were ever loaded.
+            /// Whether all of the pool's discovery sources have been loaded at least once.
             var wasComplete = false
             /// When a connection to a backend last failed.
             var lastFailureTime: ContinuousClock.Instant?
 
-            /// The pool as the data plane gets it.
+            /// The pool with its discovered backends, as passed to the data plane.
             var resolvedPool: Pool {
                 var concrete = pool
                 (concrete.backends, concrete.sources) = (backends, [])
@@ -61,13 +62,14 @@ extension Discovery {
 
         /// Connection failures closer together than this are ignored, because an outage causes many.
         private static let minFailureInterval = Duration.milliseconds(50)
-        /// How long a pool keeps its backends while hosts of the new ones are looked up: otherwise it could be empty meanwhile.
+        /// How long a pool keeps its old backends while the hostnames of new ones are resolved, so that it is not empty
+        /// in between.
         private static let partialGracePeriod = Duration.seconds(3)
 
         /// The latest discovery results: DNS records, and backend lists from files and URLs.
         private(set) var lists: DiscoveredLists
         private var pools: [String: WatchedPool] = [:]
-        /// The pools as they are configured, and as they were last reported.
+        /// The pools as configured, before discovered backends are added.
         private var configuredPools: ChunkedList<Pool> = []
         private var reportedPools: ChunkedList<Pool> = []
         /// Indices of the pools that serve UDP.
@@ -75,7 +77,7 @@ extension Discovery {
         private var additions: [String: [BackendAddition]] = [:]
         /// The pools that use each supplied list, by list name.
         private var poolNamesBySuppliedList: [String: [String]] = [:]
-        /// Pools whose backends must be composed again, because their lists may have changed.
+        /// The pools whose backends must be recomputed, because their discovery results may have changed.
         private var stalePoolNames: Set<String> = []
         /// Pools with changes that were not reported yet.
         private var changedPoolNames: Set<String> = []
@@ -180,7 +182,7 @@ extension Discovery.StateMachine {
     /// Whether all backends are up to date and every list has a lookup result.
     var isSettled: Bool { stalePoolNames.isEmpty && lists.allHaveResults }
 
-    /// The lists that no node has loaded yet, or the names of pools that are still being composed for the first time.
+    /// The discovery sources that no node has loaded yet, or the pools whose initial backends are still being computed.
     var unloadedListNames: [String] {
         let pools = pools.filter { !$0.value.wasComplete }.keys
         return Set(
@@ -208,7 +210,7 @@ extension Discovery.StateMachine {
 // MARK: Lookups
 
 extension Discovery.StateMachine {
-    /// The lists that a pool's backends are made from.
+    /// The discovery sources that a pool's backends depend on.
     private struct RequiredLists {
         var hosts: Set<String> = []
         var services: Set<String> = []
@@ -256,7 +258,8 @@ extension Discovery.StateMachine {
                 news[name] = composed.omittedBackends
             }
             pools[name]?.omittedBackends = composed.omittedBackends
-            // Keep an equal array, so that it shares storage with the data plane's.
+            // Keep the old backend array if it is unchanged, so that it still shares storage with the data plane's
+            // copy.
             if composed.backends != watched.backends { pools[name]?.backends = composed.backends }
             if composed.backends == watched.reportedBackends {
                 changedPoolNames.remove(name)
@@ -342,9 +345,9 @@ extension Discovery.StateMachine {
         for listKey in listKeys { lists.urlLists.refreshSoon(listKey, at: now) }
     }
 
-    /// A connection to a backend has failed: looks up its name again soon, since it may have moved.
+    /// Schedules an early DNS lookup after a failed connection, because the backend's address may have changed.
     ///
-    /// `backend` is nil when no address of a backend was found: then lists without any entry are looked up again.
+    /// `backend` is nil if no backend address was available; the pool's empty sources are then refreshed.
     mutating func connectionFailed(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
         guard let watched = pools[name], watched.lastFailureTime.map({ now - $0 >= Self.minFailureInterval }) ?? true
         else {
@@ -368,12 +371,12 @@ extension Discovery.StateMachine {
 }
 
 extension Pool {
-    /// The names of the lists that the source of the pool supplies for it.
+    /// The names of the pool's externally supplied backend lists, such as Kubernetes endpoints.
     fileprivate var suppliedLists: [String] {
         sources.compactMap { if case .supplied(let list) = $0.kind { list } else { nil } }
     }
 
-    /// Whether its health check or TLS settings need backends with a host and a port.
+    /// Whether the pool's health check or TLS settings need a host and port, which rules out Unix sockets.
     fileprivate var needsAddresses: Bool {
         self.healthCheck?.port != nil
             || self.tls?.verifies == true && self.tls?.serverName == nil && self.tls?.usesRequestHostForSNI == false

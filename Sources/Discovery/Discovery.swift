@@ -7,7 +7,7 @@ import Synchronization
 package final class Discovery: Sendable {
     /// The time between two checks for due lookups.
     private static let interval = Duration.milliseconds(100)
-    /// The interval while no pool needs a list.
+    /// The poll interval while no pool uses service discovery.
     ///
     /// Wakeups dominate an idle node's CPU time.
     private static let idleInterval = Duration.seconds(1)
@@ -15,7 +15,9 @@ package final class Discovery: Sendable {
     private static let changeInterval = Duration.milliseconds(200)
     /// The delay before, and between, queries to peers for a list that was never loaded.
     private static let peerQueryDelay = Duration.milliseconds(500)
-    /// The maximum number of lookups of one kind that begin at a time; others follow a moment later.
+    /// The maximum number of lookups of one kind started per poll.
+    ///
+    /// The rest wait for a later poll.
     private static let maxLookupsPerTick = 256
     /// The maximum number of backends that a log line names.
     private static let maxLoggedBackends = 10
@@ -52,7 +54,7 @@ package final class Discovery: Sendable {
 
     /// Applies a configuration without waiting for lookups, and returns it with the backends known so far.
     package func applyWithoutLookups(_ configuration: Configuration) -> Configuration {
-        // Lookups may begin from now on.
+        // Configure the URL fetcher first, because lookups may start as soon as the state is updated.
         _ = listFetcher.apply(configuration)
         return state.withLock { state in
             state.apply(configuration, at: .now)
@@ -100,12 +102,16 @@ package final class Discovery: Sendable {
     /// Sets the functions that query other cluster members when a lookup fails.
     package func apply(_ peerQueries: PeerListQueries) { self.peerQueries.withLock { $0 = peerQueries } }
 
-    /// The addresses of a host that a pool needs, for other nodes; nil when they are not known.
+    /// The cached addresses of a backend hostname, for responding to cluster peers.
+    ///
+    /// Nil if unknown.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
         state.withLock { $0.lists.hosts[host]?.cached.aged(at: .now) }
     }
 
-    /// The SRV records of a name that a pool needs, for other nodes; nil when they are not known.
+    /// The cached SRV records of a name, for responding to cluster peers.
+    ///
+    /// Nil if unknown.
     package func services(of name: String) -> AgedList<ServiceRecord>? {
         state.withLock { $0.lists.services[name]?.cached.aged(at: .now) }
     }
@@ -161,10 +167,10 @@ package final class Discovery: Sendable {
         state.withLock { $0.connectionFailed(pool: pool, backend: backend, at: .now) }
     }
 
-    /// The names of lists that pools need and that neither this node nor another has ever read; nil when pools need no list.
+    /// The discovery sources that neither this node nor a peer has ever loaded, or nil if no pool uses discovery.
     package var unloadedListNames: [String]? { state.withLock { $0.lists.areEmpty ? nil : $0.unloadedListNames } }
 
-    /// The state of all lists that pools' backends are made from.
+    /// The status of every discovery source (hostname, SRV name, file or URL) in use.
     package var sourceStatuses: [DiscoverySourceStatus] { state.withLock { $0.sourceStatuses(at: .now) } }
 
     // MARK: Lookups
@@ -281,7 +287,7 @@ extension Configuration {
 }
 
 extension Discovery.StateMachine.Completion {
-    /// The name of what was looked up.
+    /// The hostname, SRV name, file path or URL that was looked up.
     fileprivate var name: String {
         switch self {
         case .host(let name, _, _), .service(let name, _, _), .file(let name, _): name

@@ -9,12 +9,12 @@ package struct DiscoverySourceStatus: Sendable, Equatable {
     }
 
     package enum State: String, Sendable {
-        /// The last lookup returned the list.
+        /// The latest lookup succeeded, so the backend list is up to date.
         case current
-        /// The last lookup did not return a list, so the one before stays in use.
+        /// The latest lookup failed or was empty, so the previous backend list stays in use.
         case held
         case missing
-        /// No lookup has ended yet.
+        /// The first lookup has not completed yet.
         case unknown
     }
 
@@ -26,16 +26,16 @@ package struct DiscoverySourceStatus: Sendable, Equatable {
     package var state: State
     /// The number of addresses, records or backends in the list.
     package var count: Int
-    /// The time since a lookup last returned the list, or nil if none has.
+    /// The time since the last successful lookup, or nil if none has succeeded.
     package var age: Duration?
-    /// The number of lookups that returned no list.
+    /// The number of lookups that failed or returned no entries.
     package var failureCount: Int
-    /// The reason why the last lookup returned no list, if so.
+    /// Why the latest lookup failed or was empty, or nil if it succeeded.
     package var error: String?
 }
 
 extension Discovery.StateMachine {
-    /// The states of all lists that pools need, sorted by pool.
+    /// The status of every pool's discovery sources, sorted by pool.
     func sourceStatuses(at now: ContinuousClock.Instant) -> [DiscoverySourceStatus] {
         poolNames.flatMap { pool in
             statuses(.file, lists.files, of: pool, at: now) { $0 }

@@ -2,7 +2,7 @@
 package struct FilePosition: Hashable, Sendable, CustomStringConvertible {
     /// The file's name, as it was given or included.
     package var file: String
-    /// The line, from 1.
+    /// The 1-based line number.
     package var line: Int
 
     /// `FILE:LINE`.
@@ -40,7 +40,7 @@ package struct ImportRemark: Hashable, Sendable {
     package var advice: String
 }
 
-/// Collects remarks while files are read.
+/// Collects diagnostics about directives that could not be imported exactly.
 final class RemarkCollector {
     private(set) var all: [ImportRemark] = []
     private var seenRemarks: Set<ImportRemark> = []
@@ -51,7 +51,9 @@ final class RemarkCollector {
         add([ImportRemark(kind: kind, position: position, directive: directive, advice: advice)]).first ?? ""
     }
 
-    /// Adds the remarks of one block, and returns the comments to write there: one line for all with the same advice.
+    /// Records the diagnostics of one configuration block.
+    ///
+    /// Returns comments for the generated file, one per distinct piece of advice.
     func add(_ remarks: [ImportRemark]) -> [String] {
         let remarks = remarks.map(\.truncated)
         for remark in remarks where seenRemarks.insert(remark).inserted { all.append(remark) }
@@ -80,7 +82,7 @@ struct RemarkGroup {
         return names.joined(separator: ", ")
     }
 
-    /// Groups in the order of their first remarks.
+    /// Groups remarks that have the same advice, in order of first occurrence.
     static func groups(of remarks: [ImportRemark]) -> [Self] {
         var groups: [Self] = []
         var indices: [String: Int] = [:]
@@ -123,7 +125,7 @@ extension ImportRemark {
         return words.prefix(count).joined(separator: " ")
     }
 
-    /// The remark with a long directive cut off.
+    /// A copy of the remark whose directive text is truncated if it is too long.
     fileprivate var truncated: Self {
         var remark = self
         if directive.count > 80 { remark.directive = directive.prefix(77) + "..." }

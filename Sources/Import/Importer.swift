@@ -4,7 +4,7 @@ package import ApusConfiguration
 ///
 /// All file access goes through ``ConfigurationEnvironment``.
 package struct Importer {
-    /// Reads the files.
+    /// Provides access to the configuration files being imported.
     let environment: any ConfigurationEnvironment
     /// Returns the error in a PCRE2 regex, or nil if it is valid.
     let checkRegex: (String) -> String?

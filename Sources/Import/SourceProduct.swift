@@ -36,7 +36,7 @@ package enum SourceProduct: String, Sendable, CaseIterable {
                 return .nginx
             }
             if haproxySections.contains(String(first)), words.dropFirst().first != "=" { return .haproxy }
-            // The brace of a block may have a line of its own, below the block's name.
+            // An nginx block's opening brace may be on the line after the directive name.
             if hasName, first == "{" { return .nginx }
             hasName = true
             if first.hasSuffix(":") || first == "-" || first.hasPrefix("{") && !first.hasPrefix("{{") || first == "---"

@@ -3,7 +3,7 @@ import Synchronization
 
 /// Watches Ingresses and Gateways, applies their configuration to the node, and writes their status.
 package final class IngressController: Sendable {
-    /// The controller's interface to its node.
+    /// Callbacks through which the controller reads and updates the running Apus node.
     package struct NodeCallbacks: Sendable {
         /// Returns the active configuration from the file.
         package var fileConfiguration: @Sendable () -> Configuration
@@ -52,14 +52,14 @@ package final class IngressController: Sendable {
     }
 
     private struct State {
-        /// The ports in use, by the key of each Service that they depend on.
+        /// The Service ports in use, by the `namespace/name` of each Service that they depend on.
         var portsByService: [String: Set<ServicePort>] = [:]
         /// The Service ports that the latest translation uses.
         ///
         /// `obsoletePorts` has those that only older pools use.
         var requiredPorts = ShardedTable<KubernetesTranslation.CountedPort>()
         var obsoletePorts: Set<ServicePort> = []
-        /// The keys of the served Ingresses.
+        /// The `namespace/name` of each served Ingress.
         ///
         /// Nil until the first configuration is applied.
         var servedIngressKeys: ShardedTable<String>?
@@ -69,7 +69,7 @@ package final class IngressController: Sendable {
         var writeProblem: (text: String, until: ContinuousClock.Instant)?
     }
 
-    /// The interval between checks for changes.
+    /// How often the object store is polled for changes.
     private static let pollInterval = Duration.milliseconds(50)
     /// After applying routes, wait this multiple of the time taken, to batch further changes.
     private static let batchDelayFactor = 16
@@ -89,10 +89,10 @@ package final class IngressController: Sendable {
         watchedKinds = watches.map(\.name)
     }
 
-    /// Whether the objects have been applied, with a description of the sync state.
+    /// Whether the initial Kubernetes configuration has been applied, with a description of the sync state.
     package var readiness: (isReady: Bool, detail: String) {
         let problem = store.watchError.map { "the API server \($0)" }
-        guard state.withLock({ $0.servedIngressKeys != nil }) else { return (false, problem ?? "reading the objects") }
+        guard state.withLock({ $0.servedIngressKeys != nil }) else { return (false, problem ?? "waiting for the initial sync with the API server") }
         return (true, problem.map { "using the last known state; \($0)" } ?? "up to date")
     }
 
@@ -224,7 +224,7 @@ package final class IngressController: Sendable {
 
     /// Supplies backend lists for only the Services whose endpoints changed.
     private func supplyChanges(to node: NodeCallbacks) {
-        // Under the lock, so that no older list overtakes a newer one.
+        // Publish while holding the lock, so that an older backend list cannot replace a newer one.
         state.withLock { state in
             let lists = store.update { [ports = state.portsByService] objects in
                 defer { objects.changedServices = [] }
@@ -250,7 +250,8 @@ package final class IngressController: Sendable {
                 in: store.objects
             )
             guard !due.isEmpty else { continue }
-            // The in-sync member with the lowest name writes. Two writers during a partition are harmless.
+            // Only the in-sync member with the lowest name writes statuses. Two writers during a partition are
+            // harmless.
             guard await !queryMemberFreshness(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
                 _ = await Self.sleep(.seconds(4))
                 continue
@@ -267,7 +268,7 @@ package final class IngressController: Sendable {
 // MARK: Members
 
 extension IngressController {
-    /// How current a member's objects are.
+    /// Whether a cluster member's Kubernetes objects are in sync with the API server.
     private enum Freshness: UInt8 {
         /// The member has only its last known state.
         case stale = 1
@@ -293,7 +294,7 @@ extension IngressController {
         } ?? [:]
     }
 
-    /// Copies objects from another member while the API server is unavailable, at startup or to this node alone.
+    /// Copies Kubernetes objects from another cluster member if this node cannot reach the API server.
     private func copyFromMembers(_ node: NodeCallbacks) async {
         guard let queryMembers = node.queryMembers else { return }
         // Give an unresponsive API server a few seconds at startup.

@@ -120,7 +120,7 @@ struct AnnotationTests {
             ("enable-access-log", "false", "has no effect"), ("enable-access-log", "true", nil),
             ("mirror-request-body", "off", "has no effect"), ("global-rate-limit", "10", "global-rate-limit-window"),
             ("ssl-redirect", "no", nil), ("enable-modsecurity", "false", nil), ("proxy-buffer-size", "8k", nil),
-            ("configuration-snippet", "add_header X-A '${map:a}';", "no effect with add_header"),
+            ("configuration-snippet", "add_header X-A '${map:a}';", "unsupported directives: add_header"),
             ("mirror-target", "http://copy.other.svc$request_uri", "is ignored"),
         ] as [(String, String, String?)]
     )

@@ -18,9 +18,9 @@ package struct ContainerWatch: Sendable {
     private static let maxBackoffFactor = 32
     /// How many times a burst of events may postpone a relist.
     private static let maxDebounceRounds = 10
-    /// The events that may change addresses.
+    /// Selects the Docker events that may change container addresses.
     ///
-    /// Exec events, such as health check runs, are too frequent.
+    /// It excludes exec events, such as health check runs, which are too frequent.
     private static let eventFilter = """
         {"type":["container","network"],\
         "event":["start","die","pause","unpause","rename","health_status","connect","disconnect"]}
@@ -58,11 +58,9 @@ package struct ContainerWatch: Sendable {
         (self.debounceInterval, self.retryDelay) = (debounceInterval, retryDelay)
     }
 
-    /// A stream of distinct states.
+    /// A stream of the configurations derived from container labels, without repeats.
     ///
-    /// A slow consumer gets only the latest.
-    ///
-    /// The first state arrives once the engine has responded or failed.
+    /// A slow consumer gets only the latest. The first arrives once the container engine has responded or failed.
     package var states: AsyncStream<SourceState> {
         let (states, continuation) = AsyncStream.makeStream(of: SourceState.self, bufferingPolicy: .bufferingNewest(1))
         let task = Task {
@@ -142,7 +140,7 @@ package struct ContainerWatch: Sendable {
         )
     }
 
-    /// Debounces events, up to a limit.
+    /// Waits until container events stop arriving, for at most ``maxDebounceRounds`` intervals.
     private func waitForQuiet(_ count: Counter) async {
         for _ in 0..<Self.maxDebounceRounds {
             let before = count.value
@@ -162,7 +160,7 @@ private final class Counter: Sendable {
 }
 
 extension ListFetchResult {
-    /// An error message whose implied subject is the engine.
+    /// Describes a failed container engine request, as a phrase such as "did not respond".
     fileprivate func errorMessage(of path: String) -> String {
         switch self {
         case .response(let status, _, _):

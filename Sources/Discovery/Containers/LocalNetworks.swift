@@ -1,8 +1,8 @@
 import Base
 
-/// The IPv4 networks that this node's interfaces are in.
+/// The IPv4 networks that this node is directly connected to.
 ///
-/// On a host these are all bridges of its containers; in a container, the networks that it was given.
+/// On a Docker host they include all container bridges; in a container, its attached networks.
 struct LocalNetworks: Sendable {
     /// The kernel's routing table.
     static let routingTablePath = "/proc/net/route"

@@ -4,11 +4,13 @@ import Glibc
 
 /// The contents of a file with a list of backends, as of the last read.
 package struct BackendFile: Sendable {
-    /// The time between two checks for changes.
+    /// How often a backend list file is polled for changes.
     static let interval = lifetime...lifetime
     private static let lifetime = Duration.milliseconds(500)
 
-    /// Identifies the version of the file that was read; nil when there was none.
+    /// The file's metadata when it was read, used to detect changes.
+    ///
+    /// Nil if the file did not exist.
     let stamp: FileStamp?
     /// The backend list or the error.
     package let result: DiscoveryResult<BackendListEntry>

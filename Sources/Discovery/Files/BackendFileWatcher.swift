@@ -20,9 +20,9 @@ final class BackendFileWatcher: Sendable {
     private struct ChangingFile {
         /// The file's metadata after the last change.
         var stamp: FileStamp
-        /// When that change was noticed.
+        /// When the most recent change to the file was detected.
         var lastChangeTime: ContinuousClock.Instant
-        /// When its first change was noticed.
+        /// When the first change in the current burst of writes was detected.
         var firstChangeTime: ContinuousClock.Instant
     }
 
@@ -63,7 +63,7 @@ final class BackendFileWatcher: Sendable {
         if hasWork { _ = BlockingWorkThread.start { self.checkPendingFiles(listener) } }
     }
 
-    /// Forgets all files but these.
+    /// Evicts the cached state of all files except those at the given paths.
     func retainOnly(_ paths: Set<String>) {
         state.withLock { state in
             state.filesByPath = state.filesByPath.filter { paths.contains($0.key) }
@@ -71,7 +71,7 @@ final class BackendFileWatcher: Sendable {
         }
     }
 
-    // MARK: On the thread
+    // MARK: Background thread
 
     private func checkPendingFiles(_ listener: Handler) {
         var later: [String] = []
@@ -81,7 +81,9 @@ final class BackendFileWatcher: Sendable {
         if !later.isEmpty { state.withLock { $0.pendingPaths += later } }
     }
 
-    /// The list in a file; nil when the file must be checked again a moment later.
+    /// Loads the backend list from a file.
+    ///
+    /// Returns nil if the file may still be being written and must be checked again.
     private func loadList(of path: String) -> DiscoveryResult<BackendListEntry>? {
         let stamp = FileStamp(path: path)
         let (known, isSettled) = state.withLock { state -> (BackendFile?, Bool) in
@@ -97,7 +99,7 @@ final class BackendFileWatcher: Sendable {
 }
 
 extension BlockingWorkThread {
-    /// Returns the result of work that is done on a separate thread; nil when no thread can be created.
+    /// Runs blocking work on a separate thread and returns its result, or nil if no thread can be created.
     static func value<Value: Sendable>(of work: @escaping @Sendable () -> Value) async -> Value? {
         await withCheckedContinuation { continuation in
             if !start({ continuation.resume(returning: work()) }) { continuation.resume(returning: nil) }

@@ -1,14 +1,14 @@
-/// How long a stale list stays in use.
+/// How long the last good discovery result stays in use after lookups fail or return nothing.
 struct StaleListPolicy: Sendable, Equatable {
-    /// The limit while lookups return no entries.
+    /// How long the last good result is kept while lookups return no entries.
     var empty: Duration
-    /// The limit while lookups fail.
+    /// How long the last good result is kept while lookups fail.
     ///
-    /// Nil keeps the list indefinitely.
+    /// Nil keeps it indefinitely.
     var failed: Duration?
 }
 
-/// The reason why a lookup returned no list.
+/// The reason why a discovery lookup failed or returned no entries.
 struct LookupProblem: Sendable, Equatable {
     var reason: String
     /// Whether the lookup succeeded but found no entries.
@@ -17,9 +17,11 @@ struct LookupProblem: Sendable, Equatable {
 
 /// The last good list, which stays in use for a while if later lookups fail or are empty.
 struct CachedList<Value: Sendable & Equatable>: Sendable {
-    /// The list in use; empty before the first one, and after the last one has expired.
+    /// The entries in use.
+    ///
+    /// Empty before the first successful lookup and after a stale result has expired.
     private(set) var values: [Value] = []
-    /// When a lookup last returned the list.
+    /// The time of the last lookup that returned entries.
     private(set) var confirmedAt: ContinuousClock.Instant?
     /// The problem with the latest lookup, if any.
     private(set) var problem: LookupProblem?

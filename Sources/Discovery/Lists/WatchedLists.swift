@@ -1,4 +1,4 @@
-/// The effects of a lookup result.
+/// The pools to recompute and the event to log after a discovery lookup.
 struct LookupEffects: Sendable, Equatable {
     /// Pools whose backends may have changed.
     var pools: Set<String> = []
@@ -7,19 +7,21 @@ struct LookupEffects: Sendable, Equatable {
 
 /// A change in a list's state, logged once.
 enum DiscoveryEvent: Sendable, Equatable {
-    /// There is no new list; `kept` values of the last one stay in use.
+    /// The lookup failed or was empty.
+    ///
+    /// `kept` is the number of stale entries that stay in use.
     case problem(String, kept: Int)
     case recovered
 }
 
-/// The lists of one kind that pools need, and the times of their next lookups.
+/// Caches the results of one kind of discovery source, such as SRV names, and schedules their lookups.
 struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Sendable {
-    /// A list and the state of its lookups.
+    /// One discovery source's cached result and lookup schedule.
     struct List: Sendable {
         fileprivate(set) var cached = CachedList<Value>()
         /// The names of the pools that use the list.
         fileprivate(set) var pools: Set<String> = []
-        /// The number of lookups that returned no list.
+        /// The number of lookups that failed or returned no entries.
         fileprivate(set) var failureCount = 0
         /// The number of consecutive failed lookups.
         fileprivate var consecutiveFailures = 0
@@ -35,7 +37,9 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     /// How long a stale list stays in use.
     var hold: StaleListPolicy
     private var lists: [Key: List] = [:]
-    /// When each list is looked up next, or forgotten if no pool needs it; lists that are being looked up are missing.
+    /// The time of each source's next lookup, or of its eviction if no pool uses it.
+    ///
+    /// Sources with a lookup in flight have no entry.
     private var schedule: [Key: ContinuousClock.Instant] = [:]
     private var keysByPool: [String: Set<Key>] = [:]
 
@@ -44,21 +48,21 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         self.hold = hold
     }
 
-    /// Whether no pool needs a list, or has needed one lately.
+    /// Whether no discovery source of this kind is in use or still cached.
     var isEmpty: Bool { lists.isEmpty }
 
-    /// Whether a lookup has ended, with whatever result, for each list that a pool needs.
+    /// Whether every source in use has completed at least one lookup, successfully or not.
     var allHaveResults: Bool { lists.values.allSatisfy { $0.cached.hasResult || $0.pools.isEmpty } }
 
-    /// The lists that a pool needs and that were never read.
+    /// The pool's discovery sources that have never been loaded.
     func unloadedKeys(of pool: String) -> [Key] { keys(of: pool).filter { lists[$0]?.cached.wasLoaded == false } }
 
-    /// The state of a list; nil when no pool needs it.
+    /// The cached state of a discovery source, or nil if it is not watched.
     subscript(key: Key) -> List? { lists[key] }
 
     func keys(of pool: String) -> Set<Key> { keysByPool[pool] ?? [] }
 
-    /// Sets the lists that a pool needs.
+    /// Sets the discovery sources that a pool depends on.
     mutating func setRequired(_ keys: Set<Key>, for pool: String, at now: ContinuousClock.Instant) {
         let before = keysByPool[pool] ?? []
         guard keys != before else { return }
@@ -94,9 +98,8 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
 
     /// Records a lookup result, or the peers' list on failure.
     ///
-    /// `jitter`, from 0 to 1, spreads out later lookups.
-    ///
-    /// `customInterval`: Overrides ``interval`` for this list.
+    /// `jitter`, from 0 to 1, spreads out later lookups. `customInterval` overrides ``lookupIntervalRange`` for this
+    /// list.
     mutating func receive(
         _ result: DiscoveryResult<Value>,
         or fromPeers: AgedList<Value>? = nil,
@@ -133,7 +136,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         return outcome
     }
 
-    /// Schedules a list, which seems to be wrong, for the earliest lookup that the interval allows.
+    /// Schedules the earliest allowed lookup of a source whose cached result may be outdated.
     mutating func refreshSoon(_ key: Key, at now: ContinuousClock.Instant) {
         guard let list = lists[key], !list.pools.isEmpty, let due = schedule[key] else { return }
         let earliest = list.lastLookupTime.map { max(now, $0 + interval.lowerBound) } ?? now
@@ -157,7 +160,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
             case .found(_, let lifetime), .none(_, let lifetime): lifetime
             case .failed: interval.lowerBound * (1 << min(max(0, failures - 1), 10))
             }
-        // Shortened by up to a fifth, so that names that were first looked up together do not stay in step.
+        // Subtract up to 20% as jitter, so that lookups that started together do not stay synchronized.
         let wait = min(wanted, interval.upperBound) * (1 - 0.2 * jitter)
         return max(wait, interval.lowerBound)
     }

@@ -42,7 +42,7 @@ enum AddressFamilyProbe {
         return false
     }
 
-    /// Begins to connect, and returns the socket; nil when that fails at once.
+    /// Starts a non-blocking connect and returns the socket, or nil if it fails immediately.
     private static func connect(to address: ScopedAddress, port: Int) -> CInt? {
         var hints = addrinfo()
         hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV

@@ -2,9 +2,9 @@ import Base
 import Dispatch
 import Synchronization
 
-/// A thread for work that may block, which must not be done on the threads of Swift's tasks.
+/// A thread for blocking work, which must stay off Swift's cooperative thread pool.
 ///
-/// When its work is done it can be reused for a while: hundreds of files may be checked twice a second.
+/// Idle threads are reused, because hundreds of files may be checked twice a second.
 final class BlockingWorkThread: Sendable {
     /// How long an idle thread waits for more work before it ends.
     private static let idleTimeout = DispatchTimeInterval.seconds(2)
@@ -34,7 +34,9 @@ final class BlockingWorkThread: Sendable {
         }
     }
 
-    /// Waits for the next work; nil when none has come for a while.
+    /// Blocks until work is assigned.
+    ///
+    /// Returns nil after the idle timeout.
     private func waitForWork() -> (@Sendable () -> Void)? {
         if wakeup.wait(timeout: .now() + Self.idleTimeout) == .timedOut {
             let isForgotten = Self.idleThreads.withLock { idleThreads in

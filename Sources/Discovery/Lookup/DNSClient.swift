@@ -70,7 +70,7 @@ final class DNSClient: Sendable {
         }
     }
 
-    // MARK: On the thread
+    // MARK: DNS thread
 
     private func run() {
         var channels: [NameServerChannel] = []
@@ -93,7 +93,9 @@ final class DNSClient: Sendable {
         close(wakeupDescriptor)
     }
 
-    /// Sends a query through the channel with its settings; outdated channels are closed once idle.
+    /// Sends a query on the c-ares channel that matches its settings.
+    ///
+    /// Channels with outdated settings are closed once idle.
     private static func send(_ question: DNSQuery, by channels: inout [NameServerChannel]) {
         let forcesTCP = question.forcesTCP
         if let channel = channels.first(where: {

@@ -14,7 +14,7 @@ struct DNSRecords: Sendable, Equatable {
     var recordCount = 0
     /// Whether the answer did not fit into a datagram, so that records are missing.
     var isTruncated = false
-    /// The shortest time to live among the records; for an answer without records, how long that is valid.
+    /// The lowest TTL of the records, or the negative TTL if the response has none.
     var lifetime = Duration.zero
 
     init() {}
@@ -44,7 +44,7 @@ struct DNSRecords: Sendable, Equatable {
         recordCount = Int(parser._counts.1)
         isTruncated = Self.isTruncated(message)
         if recordCount == 0 {
-            // RFC 2308, 5: how long an answer without records is valid follows from the zone's SOA record.
+            // The negative TTL comes from the zone's SOA record (RFC 2308 section 5).
             _ = Self.read(&parser, ns_s_ns, recordCount: parser._counts.2) { record in
                 if let lifetime = Self.negativeTTL(record) { lifetimes.append(lifetime) }
             }
@@ -64,7 +64,9 @@ struct DNSRecords: Sendable, Equatable {
     /// Whether the TC bit is set in the message header (RFC 1035 section 4.1.1).
     static func isTruncated(_ message: UnsafeBufferPointer<UInt8>) -> Bool { message.count > 2 && message[2] & 2 != 0 }
 
-    /// Whether all records of a section could be read.
+    /// Parses each record in a section of a DNS message.
+    ///
+    /// Returns false if one is malformed.
     private static func read(
         _ parser: inout ns_msg,
         _ section: ns_sect,
@@ -79,7 +81,9 @@ struct DNSRecords: Sendable, Equatable {
         return true
     }
 
-    /// A time to live; one with the highest bit set counts as zero (RFC 2181, 8).
+    /// Converts a TTL to a duration.
+    ///
+    /// A TTL with the highest bit set counts as zero (RFC 2181 section 8).
     private static func duration(_ lifetime: UInt32) -> Duration {
         .seconds(lifetime > UInt32(Int32.max) ? 0 : Int64(lifetime))
     }
@@ -100,7 +104,7 @@ struct DNSRecords: Sendable, Equatable {
         }
     }
 
-    /// The target name in an SRV or CNAME record, with whatever characters it has; nil for invalid bytes.
+    /// The unvalidated target name of an SRV or CNAME record, or nil if its encoding is malformed.
     private static func target(_ record: ns_rr, at start: Int, in message: UnsafeBufferPointer<UInt8>) -> String? {
         let data = data(record)
         guard data.count > start, let first = message.baseAddress, let name = data.baseAddress else { return nil }

@@ -2,7 +2,7 @@ import CAres
 
 /// The result of one DNS query.
 enum DNSReply: Sendable, Equatable {
-    /// There are records, though perhaps none of the wanted type.
+    /// The DNS response has records, though possibly none of the queried type.
     case records(DNSRecords)
     /// NXDOMAIN or NODATA, with the negative TTL.
     case none(lifetime: Duration)
@@ -33,6 +33,6 @@ enum DNSReply: Sendable, Equatable {
         if case .records(let records) = self { records } else { nil }
     }
 
-    /// Whether a server answered.
+    /// Whether a DNS server sent a usable response, including NXDOMAIN and NODATA.
     var isAnswer: Bool { self != .timeout && self != .failure && self != .truncated }
 }

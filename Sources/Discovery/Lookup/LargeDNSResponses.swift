@@ -12,7 +12,7 @@ final class LargeDNSResponses: Sendable {
 
     private let questions = Mutex<Set<Question>>([])
 
-    /// Whether the last answer to a query was long.
+    /// Whether the previous response to this DNS query was large enough to need TCP.
     func contains(_ name: String, _ type: DNSRecordType) -> Bool {
         questions.withLock { $0.contains(Question(name: name, type: type)) }
     }

@@ -1,7 +1,7 @@
 package import ApusConfiguration
 package import Base
 
-/// Looks up names, by name servers or in another way.
+/// Resolves hostnames and SRV records, through DNS or another source.
 package protocol NameLookup: Sendable {
     /// Applies new settings, as after a reload.
     func apply(_ settings: Configuration.ResolverSettings)
@@ -25,15 +25,17 @@ extension NameLookup {
 package enum DiscoveryResult<Value: Sendable & Equatable>: Sendable, Equatable {
     /// At least one value, and the records' time to live.
     case found([Value], lifetime: Duration)
-    /// The name does not exist or has no such records, and the time for which that answer is valid.
+    /// The name does not exist or has no such records.
+    ///
+    /// `lifetime` is the negative TTL.
     case none(reason: String, lifetime: Duration)
-    /// No server answered, or none with a usable answer.
+    /// The lookup failed: no server responded, or no response was usable.
     case failed(reason: String)
 }
 
 /// An SRV record (RFC 2782).
 package struct ServiceRecord: Sendable, Equatable {
-    /// The host: a valid name without the final dot.
+    /// The target hostname, validated and without a trailing dot.
     package var target: String
     /// The port that the service listens on, 1 to 65535.
     package var port: Int

@@ -93,7 +93,7 @@ final class NameServerChannel {
         return CInt(clamping: time.tv_sec * 1_000 + time.tv_usec / 1_000 + 1)
     }
 
-    /// Reads and writes where that is possible, and handles timeouts.
+    /// Lets c-ares process the sockets that poll(2) reported as ready, and any expired timeouts.
     func processEvents(_ pollDescriptors: some Sequence<pollfd>) {
         for wait in pollDescriptors where wait.revents != 0 {
             let isWritable = wait.revents & Int16(POLLOUT) != 0

@@ -10,7 +10,7 @@ import Synchronization
 package final class Resolver: NameLookup {
     /// The timeout for the system's resolver; it continues in the background, and the next lookup uses its result.
     private static let systemTimeout = Duration.seconds(2)
-    /// The TTL for results that have none.
+    /// The TTL assumed for results without one, such as those of the system resolver.
     private static let defaultTTL = Duration.seconds(5)
     /// Responses with at least this many records are requested again over TCP.
     ///
@@ -26,12 +26,12 @@ package final class Resolver: NameLookup {
     private let largeResponses = LargeDNSResponses()
     private let truncatedResponses = TruncatedDNSResponses()
 
-    /// Creates a resolver with these settings, and those of the system's files for all that they leave out.
+    /// Creates a resolver that takes any unspecified settings from `/etc/resolv.conf`.
     package convenience init(_ settings: Configuration.ResolverSettings) {
         self.init(settings, hostsFile: "/etc/hosts", resolvConf: "/etc/resolv.conf", system: SystemLookup())
     }
 
-    /// Creates a resolver that reads other files.
+    /// Creates a resolver with custom hosts and resolv.conf paths.
     init(_ settings: Configuration.ResolverSettings, hostsFile: String, resolvConf: String, system: SystemLookup) {
         self.settings = Mutex(settings)
         self.hostsFile = WatchedFile(hostsFile, parse: HostsFile.init)
@@ -123,7 +123,7 @@ extension Resolver {
                 if !found.isEmpty { return .found(found, lifetime: records.lifetime) }
                 lifetimes.append(records.lifetime)
             case .none(let lifetime): lifetimes.append(lifetime)
-            // The next name would only run into the same timeout.
+            // Stop on a timeout, because the remaining search domains would time out too.
             case .timeout: return .failed(reason: "no answer from \(servers)")
             case .failure, .truncated: failure = "\(servers) cannot be reached, or failed"
             }

@@ -11,7 +11,7 @@ final class SystemLookup: Sendable {
     /// How long a result can stand in for a later lookup that times out.
     private static let retention = Duration.seconds(60)
 
-    /// Finds addresses; it may block.
+    /// A blocking function that resolves a hostname to its addresses.
     typealias Search = @Sendable (_ name: String) -> [ScopedAddress]
 
     private struct State {
@@ -31,7 +31,9 @@ final class SystemLookup: Sendable {
         self.search = search
     }
 
-    /// Returns the addresses of a name; none when it has none, or none were found in time.
+    /// Resolves a hostname with the system resolver.
+    ///
+    /// Returns an empty array if no address is found in time.
     func addresses(of name: String, waitingFor limit: Duration) async -> [ScopedAddress] {
         await withCheckedContinuation { continuation in
             let waiter = addWaiter(continuation, for: name)
@@ -51,7 +53,8 @@ final class SystemLookup: Sendable {
             if needsThread { state.threadCount += 1 }
             return (state.lastWaiterID, needsThread)
         }
-        // If no thread can be created, existing ones take the name later, or the caller's timeout ends.
+        // If no thread can be created, the name stays queued until an existing thread resolves it or the caller times
+        // out.
         if needsThread, !BlockingWorkThread.start({ self.resolveQueuedNames() }) {
             state.withLock { $0.threadCount -= 1 }
         }
@@ -66,7 +69,7 @@ final class SystemLookup: Sendable {
         continuation?.resume(returning: isFresh ? found?.addresses ?? [] : [])
     }
 
-    // MARK: On the threads
+    // MARK: Worker threads
 
     private func resolveQueuedNames() {
         while let name = dequeueName() {

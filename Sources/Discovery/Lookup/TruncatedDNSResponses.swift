@@ -35,7 +35,7 @@ final class TruncatedDNSResponses: Sendable {
     {
         let question = Question(name: name, type: type)
         guard reply == .truncated || reply.records?.isTruncated == true else {
-            // A failure says nothing about the records.
+            // A complete response supersedes the merged records. A failed query leaves them cached.
             if reply.isAnswer { entries.withLock { $0[question] = nil } }
             return reply
         }

@@ -2,7 +2,9 @@ package import ApusConfiguration
 package import Base
 
 package struct AgedList<Value: Sendable & Equatable>: Sendable, Equatable {
-    /// The list, which is not empty.
+    /// The discovered addresses, SRV records or backends.
+    ///
+    /// Never empty.
     package var values: [Value]
     /// The time since a lookup last returned the list.
     package var age: Duration
@@ -36,7 +38,7 @@ package struct PeerListQueries: Sendable {
 }
 
 extension CachedList {
-    /// The list with its present age; nil when there is none.
+    /// The cached entries and their current age, or nil if there are none.
     func aged(at now: ContinuousClock.Instant) -> AgedList<Value>? {
         guard let confirmedAt, !values.isEmpty else { return nil }
         return AgedList(values: values, age: now - confirmedAt)

@@ -2,9 +2,9 @@ import ApusConfiguration
 import Synchronization
 
 extension Discovery {
-    /// The given backends (names or addresses) that are no longer in the pool's lists.
+    /// The given backends (names or addresses) that the pool's discovery sources no longer list.
     ///
-    /// Empty while any list is uncertain.
+    /// Empty unless the latest lookup of every source succeeded.
     package func unlistedBackends(_ backends: Set<String>, of pool: String) -> Set<String> {
         state.withLock { $0.unlistedBackends(backends, of: pool) }
     }
@@ -16,9 +16,9 @@ extension Discovery {
 }
 
 package enum BackendOrigin: Sendable, Equatable {
-    /// The backend is configured, and the pool uses no lists.
+    /// The backend is statically configured, and the pool uses no service discovery.
     case configuration
-    /// The backend is configured or added by an operator, and the pool also uses lists.
+    /// The backend is statically configured or added by an operator, and the pool also uses service discovery.
     case alongsideLists
     /// The backend was discovered from a file, a URL or DNS, and may disappear.
     case list

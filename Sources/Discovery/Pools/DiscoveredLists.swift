@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Base
 
-/// All lists that pools' backends are made from.
+/// The cached results of all discovery sources: DNS, files, URLs and externally supplied lists.
 struct DiscoveredLists: Sendable {
     /// Addresses by host name, in lower case.
     var hosts: WatchedLists<String, ScopedAddress>
@@ -20,7 +20,7 @@ struct DiscoveredLists: Sendable {
         services = .init(interval: settings.interval, hold: .init(empty: hold.empty, failed: hold.failed))
         // A list from a file stays in use until the file itself can be read again: only its author can remove backends.
         files = .init(interval: BackendFile.interval, hold: .init(empty: hold.empty, failed: nil))
-        // The same applies to URL lists, each of which has its own interval.
+        // URL lists are also kept indefinitely while fetches fail. Each has its own poll interval.
         urlLists = .init(interval: .zero ... .zero, hold: .init(empty: hold.empty, failed: nil))
         addressFamilies = .init(interval: AddressFamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
     }
@@ -34,18 +34,18 @@ struct DiscoveredLists: Sendable {
         urlLists.hold = new.urlLists.hold
     }
 
-    /// Whether there is no list that could change by itself.
+    /// Whether there are no hostnames, SRV names, files or URLs to poll.
     var areEmpty: Bool {
         hosts.isEmpty && services.isEmpty && files.isEmpty && urlLists.isEmpty && addressFamilies.isEmpty
     }
 
-    /// The names of lists that a pool needs and that were never read.
+    /// The names of the pool's discovery sources that have never been loaded.
     func unloadedListNames(of pool: String) -> [String] {
         hosts.unloadedKeys(of: pool) + services.unloadedKeys(of: pool) + files.unloadedKeys(of: pool)
             + urlLists.unloadedKeys(of: pool).map(\.name)
     }
 
-    /// Whether a lookup has ended for each list that pools need.
+    /// Whether every discovery source in use has completed at least one lookup.
     var allHaveResults: Bool {
         hosts.allHaveResults && services.allHaveResults && files.allHaveResults && urlLists.allHaveResults
             && addressFamilies.allHaveResults

@@ -8,7 +8,7 @@ struct PoolChange: Sendable {
     var added: [String]
     /// The names of removed backends.
     var removed: [String]
-    /// The names of backends that have changed otherwise, such as in the address of their host.
+    /// The names of existing backends that changed, for example because their hostname resolves to a new address.
     var updated: [String]
 
     /// Compares a pool's current backends with its former ones.

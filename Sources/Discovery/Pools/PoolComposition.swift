@@ -6,9 +6,9 @@ import Base
 /// A host with at most one address per family becomes one backend with the entry's name. Otherwise each address of one
 /// family becomes a backend named after the address, which keeps the hostname for TLS and health checks.
 struct PoolComposition: Sendable {
-    /// In the order of the configuration, then of its lists, then of operators' additions.
+    /// The pool's backends: configured ones first, then discovered ones, then those that operators added.
     private(set) var backends: [Pool.Backend] = []
-    /// Hosts whose addresses are needed.
+    /// The hostnames that must be resolved for this pool.
     private(set) var requiredHosts: Set<String> = []
     /// The endpoints whose address family must be probed.
     private(set) var endpointsToProbe: Set<Endpoint> = []
@@ -19,7 +19,7 @@ struct PoolComposition: Sendable {
     /// The backends made from hosts with several addresses, to be reused the next time.
     private(set) var expansions: [Endpoint: HostExpansion] = [:]
 
-    /// Whether the pool cannot have backends on Unix sockets; such ones can only come from lists and operators.
+    /// Whether Unix socket backends from discovery or operator overrides must be omitted.
     private let rejectsUnixSockets: Bool
     private var removedAddresses: Set<Endpoint> = []
     private var usedAddresses: Set<Endpoint> = []
@@ -93,7 +93,7 @@ struct PoolComposition: Sendable {
         case .unix where rejectsUnixSockets:
             omittedBackends.append("\(entry.backend.name): the pool cannot use Unix sockets")
         case .unix where entry.isRemote:
-            omittedBackends.append("\(entry.backend.name): a list at a URL cannot name this host's Unix sockets")
+            omittedBackends.append("\(entry.backend.name): Unix sockets are not allowed in a list fetched from a URL")
         case .ip, .unix:
             guard usedAddresses.insert(entry.address).inserted else { return }
             var backend = entry.backend
@@ -142,7 +142,9 @@ struct PoolComposition: Sendable {
         }
     }
 
-    /// Adds a host with the addresses that the pool does not have yet; if there are none, adds nothing.
+    /// Adds a backend with those of its addresses that are not yet in the pool.
+    ///
+    /// Does nothing if all are duplicates.
     private mutating func add(_ backend: Pool.Backend, at endpoints: [Endpoint], of entry: PoolEntry) {
         let free = endpoints.filter { !removedAddresses.contains($0) && !usedAddresses.contains($0) }
         guard !free.isEmpty else { return }
@@ -167,5 +169,5 @@ struct PoolComposition: Sendable {
         backends.append(backend)
     }
 
-    private static let overLimitMessage = "all beyond \(Pool.backendLimit) backends"
+    private static let overLimitMessage = "all backends over the pool limit of \(Pool.backendLimit)"
 }

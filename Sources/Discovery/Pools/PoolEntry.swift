@@ -5,7 +5,7 @@ import Base
 struct PoolEntry: Sendable {
     /// The backend as it is configured, or as a list contains it.
     var backend: Pool.Backend
-    /// Its address in canonical form, which is the same for all notations.
+    /// The backend's address in canonical form, so that different notations compare equal.
     var address: Endpoint
     /// Whether the entry is in the configuration, in which case it is kept even if its host is unresolved.
     var isConfigured = false

@@ -55,7 +55,7 @@ final class RemoteListFetcher: Sendable {
         }
     }
 
-    /// All lists that pools need.
+    /// Identifies the URL backend lists that the configuration uses.
     var listKeys: [RemoteListKey] { cached.withLock { Array($0.keys) } }
 
     /// Fetches a list.
@@ -71,7 +71,7 @@ final class RemoteListFetcher: Sendable {
             last = (answer, before.list.interval)
             let isCurrent = cached.withLock { cached in
                 guard cached[listKey]?.list == before.list else { return false }
-                // After a failure the last version is still known.
+                // After a failed fetch, keep the cached list and its validator.
                 if case .failed = answer { return true }
                 cached[listKey] = CacheEntry(list: before.list, version: version, answer: answer)
                 return true
@@ -109,7 +109,7 @@ final class RemoteListFetcher: Sendable {
                 DiscoveryResult(list: body, named: list.name, maxSize: list.maxSize, lifetime: list.interval)
             }
             return answer.map { ($0, response.conditionalHeader) }
-                ?? failed("cannot be read: the system has no more threads")
+                ?? failed("cannot be read: failed to create a thread")
         case .response(301...308, _, _):
             let isSecure = list.url.lowercased().hasPrefix("https:")
             return failed("redirects to an invalid\(isSecure ? " or non-HTTPS" : "") URL")

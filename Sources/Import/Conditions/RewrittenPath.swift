@@ -2,7 +2,8 @@ import ApusConfiguration
 
 /// A path rewrite that applies to some requests.
 ///
-/// The source's later conditions test the rewritten path, whereas Apus routes match the original path.
+/// In the imported configuration, later conditions test the rewritten path, whereas Apus routes match the original
+/// path.
 struct RewrittenPath {
     /// How the path is rewritten.
     enum Kind: Equatable {
@@ -12,7 +13,7 @@ struct RewrittenPath {
         ///
         /// Both prefixes end in a slash.
         case prefix(old: String, new: String)
-        /// Any other rewrite.
+        /// A rewrite that is neither a constant path nor a prefix replacement.
         case other
 
         /// Classifies a `rewrite.path` template.

@@ -25,7 +25,7 @@ struct SimplifiedRewrite {
         }
     }
 
-    /// The effect of the rewrite on later conditions.
+    /// The kind of path rewrite, which determines how later path conditions are translated.
     var kind: RewrittenPath.Kind {
         guard let newPrefix, let replacedPrefix else {
             return .init(template: target.replacing("$uri", with: "${path}"))

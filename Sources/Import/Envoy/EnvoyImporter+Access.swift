@@ -14,7 +14,7 @@ extension EnvoyImporter {
     ) -> [RoutingStep] {
         let hasAuth = jwtConfig != nil || ImportSanitizer.authKeys.contains { listener.settings[$0] != nil }
         guard !hasAuth else {
-            return denyAll(filter, "a listener supports one authentication method: move this one to the backend")
+            return denyAll(filter, "a listener supports one authentication method: move this filter to the backend")
         }
         switch name {
         case "jwt_authn":

@@ -21,7 +21,7 @@ extension EnvoyImporter {
         guard !origins.isEmpty else { return nil }
         var settings = Settings()
         settings["origins"] = origins.contains("*") ? ["*"] : .list(origins.map { .text($0) })
-        // Without a list, Apus allows everything, but Envoy allows only CORS-safelisted values.
+        // If a CORS list is omitted, Apus allows any value, but Envoy allows only the CORS-safelisted ones.
         let lists = [
             ("allow_methods", "methods", "GET, HEAD, POST"), ("allow_headers", "headers", "accept"),
             ("expose_headers", "expose_headers", ""),
@@ -37,9 +37,9 @@ extension EnvoyImporter {
         return .mapping(settings)
     }
 
-    /// A matcher's origins in Apus syntax.
+    /// Converts an Envoy origin matcher to `cors.origins` entries.
     ///
-    /// Empty if the result would allow additional origins.
+    /// Empty if they would allow additional origins.
     private func origins(of match: YAMLDocument) -> [String] {
         if let exact = (match["exact"] ?? match).text { return [exact] }
         if let prefix = match["prefix"]?.text {
@@ -70,7 +70,7 @@ enum CORSOriginRegex {
         var rest = regex.trimmingPrefix("^")
         if rest.hasSuffix("$") { rest.removeLast() }
         guard let texts = expandAlternatives(&rest), rest.isEmpty else { return [] }
-        // `@` stands for any text, and `#` for any number.
+        // In the expanded origins, `@` is a placeholder for any string and `#` for any number.
         if texts.contains("@") || texts.contains("*") { return ["*"] }
         let origins = texts.flatMap { $0.hasPrefix("@.") ? ["https://" + $0, "http://" + $0] : [$0] }
         guard origins.allSatisfy({ $0.contains(#/^\w+:\/\/(@\.[\w.-]+(:\d+)?|[\w.-]+(:(\d+|#))?)$/#) }) else {

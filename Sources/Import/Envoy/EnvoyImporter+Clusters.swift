@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports Envoy clusters as pools.
 
 extension EnvoyImporter {
-    /// Reads a cluster, which may be incomplete.
+    /// Imports an Envoy cluster as a pool, tolerating missing fields.
     func readCluster(_ cluster: YAMLDocument) {
         let index = site.findOrAddPool(named: NameSanitizer.sanitize(cluster["name"]?.text ?? "web"))
         var pool = site.pools[index]
@@ -33,7 +33,7 @@ extension EnvoyImporter {
         if let ejection = cluster["outlier_detection"] {
             pool.settings["passive_health"] = Self.passiveHealth(ejection)
         }
-        // 5 s is Envoy's default.
+        // Envoy's default connect timeout is 5 seconds.
         let connect = cluster["connect_timeout"]?.duration
         if let connect { pool.settings["timeouts.connect"] = connect }
         let protocols = [cluster] + (cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? [])
@@ -120,7 +120,7 @@ extension EnvoyImporter {
             settings["path"] = http["path"]?.text.map { .text($0) }
             settings["host"] = (http["host"] ?? cluster["name"])?.text.map { .text($0) }
             let statuses = (http["expected_statuses"]?.elements ?? []).compactMap { status -> Setting? in
-                // Envoy's ranges exclude their end.
+                // Envoy's status ranges exclude their upper bound.
                 guard let start = status["start"]?.text.flatMap(Int.init),
                     let end = status["end"]?.text.flatMap(Int.init)
                 else {
@@ -166,7 +166,7 @@ extension EnvoyImporter {
         let checks = common.flatMap(validationContext)
         // Envoy verifies no certificate unless a CA is configured.
         if let authorities = checks?["trusted_ca"] {
-            // If the CA is not a file, name a missing file, so that the pool does not trust other CAs.
+            // If the CA is not given as a file, use a placeholder path, so that the pool does not trust other CAs.
             let file = authorities["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
             tls["verify_depth"] = checks?["max_verify_depth"]?.text.map { .text($0) }
             tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") && tls["verify_depth"] == nil ? nil : .text(file)

@@ -3,9 +3,9 @@ import ApusConfiguration
 // Imports `jwt_authn`, whose rules select the requests that need a JWT and its provider.
 
 extension EnvoyImporter {
-    /// The step for a route, repeated for each JWT rule that may apply.
+    /// Builds the routing step for a route, with one copy of the route per JWT rule that may apply.
     ///
-    /// `levels`: The route and its ancestors. The first with a JWT setting overrides the rules.
+    /// `levels` holds the route and its ancestors. The first with a JWT setting overrides the rules.
     func requiringJWT(_ route: ImportedRoute, when: ConditionExpression, levels: [YAMLDocument]) -> RoutingStep {
         guard let jwtConfig else { return .route(when, route) }
         var route = route
@@ -26,7 +26,7 @@ extension EnvoyImporter {
             let applies = condition(rule["match"], allowsPartialSegment: wanted == nil && prefix != "/")
             guard !applies.hasUnknownCondition else {
                 steps.append(
-                    .route(applies, jwtRejectionRoute(rule, "its match has no equivalent: add routes with jwt"))
+                    .route(applies, jwtRejectionRoute(rule, "unsupported JWT rule match: add routes with jwt"))
                 )
                 continue
             }
@@ -35,7 +35,9 @@ extension EnvoyImporter {
         return .group(when, steps + [.route(.constant(true), route)])
     }
 
-    /// A rule's requirement, its name if the name is undefined, or nil if the rule requires nothing.
+    /// Resolves the JWT requirement of a `jwt_authn` rule.
+    ///
+    /// Returns nil if the rule requires no token. An undefined `requirement_name` is returned unresolved.
     private func requirement(of rule: YAMLDocument) -> YAMLDocument? {
         let name = rule["requirement_name"]
         let wanted = name.map { jwtConfig?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
@@ -75,7 +77,7 @@ extension EnvoyImporter {
     /// Provider options that reject tokens which Apus would accept.
     private static let unsupportedJWTChecks: Set = ["subjects", "require_expiration", "max_lifetime"]
 
-    /// The value of `jwt` for a provider; nil where its keys are neither in a file nor at a URL.
+    /// The `jwt` settings for an Envoy JWT provider, or nil if its JWKS has neither a file path nor a URL.
     private static func jwtSettings(of provider: YAMLDocument, audiences: YAMLDocument?) -> Settings? {
         var settings = Settings()
         settings["jwks_url"] = provider["remote_jwks", "http_uri", "uri"]?.text.map { .text($0) }

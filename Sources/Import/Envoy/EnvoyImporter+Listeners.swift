@@ -63,7 +63,7 @@ extension EnvoyImporter {
             listener.settings["accept_proxy"] = [
                 "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7",
             ]
-            comments.append("accept_proxy: list your downstream proxies here; Envoy needed no such list.")
+            comments.append("accept_proxy: list the proxies that may send a PROXY header; Envoy accepted any.")
         }
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
@@ -164,7 +164,7 @@ extension EnvoyImporter {
             }
             if !isRequired { listener.settings["tls.client_certificates.mode"] = "optional" }
         } else if isRequired {
-            // Naming a missing file denies all clients until the file exists.
+            // The placeholder CA path denies all clients until the operator creates that file.
             listener.settings["tls.client_certificates.ca"] = .text("/etc/apus/\(listener.name)-clients.pem")
         }
         if common?["tls_params", "tls_minimum_protocol_version"]?.text == "TLSv1_3" {
@@ -208,7 +208,7 @@ extension EnvoyImporter {
                     .notImported,
                     "log_format",
                     at: position(format.line),
-                    "set log.access.format; json includes every field"
+                    "set log.access.format; the json format includes every log field"
                 )
             }
             let isOut = path == nil || path == "/dev/stdout"

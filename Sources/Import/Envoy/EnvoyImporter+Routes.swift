@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports virtual hosts and their routes.
 
 extension EnvoyImporter {
-    /// The steps for all virtual hosts, most specific domain first.
+    /// The routing steps for all virtual hosts, most specific domain first.
     func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
         let hosts = config["virtual_hosts"]?.elements ?? []
         func rank(_ host: YAMLDocument) -> Int {
@@ -32,7 +32,7 @@ extension EnvoyImporter {
                 steps.append(.route(.not(.secure), route))
             }
             for route in host["routes"]?.elements ?? [] { steps.append(step(route, host, config, listener)) }
-            // A request that no route of its host matches does not go to the routes of other hosts.
+            // Respond with 404 if no route of the virtual host matches, instead of falling through to other hosts.
             if !isAny { steps.append(.route(.constant(true), .status(404))) }
             return .group(
                 isAny ? .constant(true) : .condition(.host, Pattern.forHostHeader(domains.map(Self.domainPattern))),
@@ -64,7 +64,7 @@ extension EnvoyImporter {
         } else {
             route = .status(501)
         }
-        // The last mutation wins. By default Envoy applies the outermost level last.
+        // The last header mutation wins. By default Envoy applies those of the route configuration last.
         let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
         for level in isInnerLast ? [config, host, document] : [document, host, config] {
             readHeaders(level, route.isProxied, &route.settings)
@@ -103,7 +103,7 @@ extension EnvoyImporter {
                 .notImported,
                 entry.key,
                 at: position(entry.line),
-                "the listener's settings also apply to these routes"
+                "per-route filter overrides are ignored: the listener's settings apply"
             )
         }
     }
@@ -204,7 +204,7 @@ extension EnvoyImporter {
         }
         if !shares.isEmpty { route.target["pools"] = .list(shares) }
         guard !route.target.isEmpty else { return .status(501, comments: route.comments) }
-        // Envoy's default is 15 s, and 0 means no limit.
+        // Envoy's default route timeout is 15 seconds, and 0 disables it.
         let time = action["timeout"]
         route.settings["timeouts.response"] = time.map { $0.duration ?? "24h" } ?? "15s"
         route.settings["timeouts.idle"] = action["idle_timeout"]?.duration

@@ -1,13 +1,13 @@
 import ApusConfiguration
 
 extension YAMLDocument {
-    /// The value at a path of keys.
+    /// Looks up a nested YAML value by a sequence of mapping keys.
     subscript(path: String...) -> YAMLDocument? { path.reduce(Optional(self)) { $0?[$1] } }
     /// The elements of a list.
     ///
     /// Any other value is treated as a list of one.
     var elements: [YAMLDocument] { if case .list(let elements) = value { elements } else { [self] } }
-    /// The entries of a mapping; none for anything else.
+    /// The key-value pairs of a YAML mapping, or an empty array for a scalar or list.
     var entries: [Entry] { if case .mapping(let entries) = value { entries } else { [] } }
     /// A filter's configuration, looked up by the last component of its dotted name.
     func filterConfig(_ name: String) -> YAMLDocument? {
@@ -40,7 +40,7 @@ extension YAMLDocument {
         cluster.value = .mapping([Entry(key: "health_checks", line: checks.line, document: whole)])
         return cluster
     }
-    /// The milliseconds of a time such as `0.25s` or `{seconds: 1}`.
+    /// Parses an Envoy duration such as `0.25s` or `{seconds: 1}` into milliseconds.
     var milliseconds: Int? {
         if let text { return UnitConverter.parseDuration(text, unit: 1_000) }
         let parts = [
@@ -123,9 +123,9 @@ final class EnvoyImporter {
     /// The position of a line in the current file.
     func position(_ line: Int) -> FilePosition { FilePosition(file: currentFile, line: line) }
 
-    /// Recursively reports the message's fields that are not imported exactly.
+    /// Recursively reports the fields of an Envoy protobuf message that are not imported exactly.
     ///
-    /// Returns comments for the output.
+    /// Returns comments for the generated configuration.
     func reportDirectives(_ document: YAMLDocument, _ message: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
             let rule = EnvoyFieldTable.rule(for: entry.key, of: message)
@@ -138,7 +138,7 @@ final class EnvoyImporter {
         }
     }
 
-    /// An address in Apus syntax, and its port.
+    /// Converts an Envoy `Address` message to an Apus address string and its port.
     static func address(_ document: YAMLDocument?) -> (text: String, port: Int?)? {
         let socket = document?["socket_address"] ?? document?["address", "socket_address"]
         if let pipe = (document?["pipe"] ?? document?["address", "pipe"])?["path"]?.text {

@@ -1,11 +1,11 @@
-/// An address of a `frontend` or a `listen`.
+/// A listen address and its options, from a `bind` line in a `frontend` or `listen` section.
 struct HAProxyBind {
     /// The address in Apus syntax.
     var address: String
     /// The port, or nil for a Unix socket.
     var port: Int?
     private(set) var options: [String: [String]] = [:]
-    /// Options without a value.
+    /// The `bind` options that take no value, such as `ssl`.
     private(set) var flags: Set<String> = []
 
     /// Options that are not imported.

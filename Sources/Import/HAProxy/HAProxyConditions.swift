@@ -13,7 +13,7 @@ struct HAProxyConditions {
     ///
     /// Lines with the same name are ORed.
     private var acls: [String: [[String]]] = [:]
-    /// Where the section begins.
+    /// The file and line where the HAProxy section begins.
     private let position: FilePosition
     /// Whether the section is in TCP mode.
     private let isTCP: Bool
@@ -90,7 +90,7 @@ struct HAProxyConditions {
         }
     }
 
-    /// A single test, which consists of a sample fetch, flags and patterns.
+    /// Parses one ACL test, which consists of a sample fetch, flags and patterns.
     private func parseACL(_ words: [String]) -> ConditionExpression {
         guard let first = words.first else { return .unknown("") }
         if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
@@ -98,7 +98,7 @@ struct HAProxyConditions {
                 .notImported,
                 "$\(variable)",
                 at: position,
-                "a condition uses this variable: set it and import again"
+                "an ACL uses this environment variable: set it and import again"
             )
             return .unknown(words.joined(separator: " "))
         }
@@ -188,7 +188,7 @@ struct HAProxyConditions {
     }
 
     private func condition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
-        // A header count is often just a presence test.
+        // ACLs often use `hdr_cnt` only to test whether a header is present.
         if ["req.hdr_cnt", "hdr_cnt"].contains(fetch.name) {
             let isNone = ["0"] == values || ["eq", "0"] == values || ["lt", "1"] == values
             let name = fetch.argument.lowercased()
@@ -201,7 +201,7 @@ struct HAProxyConditions {
         var known = fetch.subject
         // After TLS termination, the Host header repeats the SNI name.
         if known == .serverName, !isTCP { known = .host }
-        // For a path with its query, only a prefix match can become a path match.
+        // These samples include the query string, so only a prefix match can be translated to a path match.
         if HAProxyTemplate.samplesWithQuery.contains(fetch.name),
             fetch.matchMethod != "beg" || values.contains(where: { $0.contains("?") })
         {

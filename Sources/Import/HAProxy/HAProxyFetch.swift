@@ -4,7 +4,7 @@ import ApusConfiguration
 struct HAProxyFetch {
     /// The fetch name without a legacy match suffix such as `_beg`.
     var name: String
-    /// The text in the parentheses.
+    /// The argument of the sample fetch, such as `host` in `req.hdr(host)`.
     var argument: String
     /// The matching method: `str`, `beg`, `reg` and so on; nil for the default.
     var matchMethod: String?

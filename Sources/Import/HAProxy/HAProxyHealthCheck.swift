@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// The health check of a section.
+/// Translates the health check options of an HAProxy backend into `health_check` settings.
 struct HAProxyHealthCheck {
     /// The `health_check` settings, or nil if no server is checked.
     private(set) var settings: Settings?

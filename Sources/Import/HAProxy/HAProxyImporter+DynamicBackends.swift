@@ -59,7 +59,7 @@ extension HAProxyImporter {
         return (.condition(.map(String(parts.2)), [.anything]), [.route(.constant(true), route)])
     }
 
-    /// Whether a backend has only servers and its name is a valid pool name.
+    /// Whether an HAProxy backend has servers but no rules, and its name is a valid pool name.
     private func hasOnlyServers(_ name: String, _ line: HAProxyLine) -> Bool {
         guard backendSections[name] != nil, Self.poolName(name) == name,
             case .route(.constant(true), let route)? = steps(toBackend: name, line).first

@@ -6,7 +6,7 @@ extension HAProxyImporter {
     /// Imports a frontend's bind addresses and routing rules.
     func readFrontend(_ section: HAProxySection) {
         var binds = section.allLines("bind").flatMap { HAProxyBind.parseAll($0.arguments) }
-        // Old files have the address after the section's name.
+        // Legacy HAProxy syntax puts the bind address after the section name.
         if binds.isEmpty {
             binds = HAProxyBind.parseAll(Array(section.arguments.dropFirst().filter { $0.contains(":") }))
         }
@@ -114,7 +114,7 @@ extension HAProxyImporter {
             return steps(toBackend: name, line)
         }
         guard section.hasServers else {
-            // No server is available for these requests.
+            // Without a default backend, unmatched HTTP requests get a 503.
             return section.listenerKind == .http ? [.route(.constant(true), .status(503))] : []
         }
         var route = ImportedRoute.pool(Self.poolName(section.name))
@@ -129,7 +129,7 @@ extension HAProxyImporter {
         for line in section.allLines("use_backend") {
             let when = rules.conditions.condition(of: line)
             guard !when.hasUnknownCondition else {
-                // The matching requests are unknown, so they must not fall through to another backend.
+                // The condition cannot be translated, and requests that match it must not reach another backend.
                 let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
                 routing.append(
                     .route(when, .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice)))
@@ -150,16 +150,16 @@ extension HAProxyImporter {
         return steps
     }
 
-    /// The step that replaces the stats page.
+    /// The routing steps that replace HAProxy's stats page.
     ///
-    /// It matches by prefix, so that these requests reach no server.
+    /// They match by prefix, so that stats requests are never proxied.
     private func statsPageSteps(of section: HAProxySection) -> [RoutingStep] {
         guard section.listenerKind == .http, let path = section.statsPath,
             let line = section.lastLine("stats uri") ?? section.statisticsLine
         else { return [] }
         remarks.add(.returns501, line.text, at: line.position, "use apus top, apus pools or the admin API")
         var when = ConditionExpression.condition(.path, [Pattern(kind: .prefix, text: path)])
-        // Without the parameter, `/?stats` would take every request.
+        // Match on the query parameter too, or the stats URI `/?stats` would match every request.
         if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
             when = .all([.condition(.path, [.exact(path)]), .condition(.query(String(name)), [.anything])])
         }
@@ -251,13 +251,13 @@ extension HAProxyImporter {
             listener.settings["accept_proxy"] = .list(front.patterns.map { .text($0.text) })
         } else if bind.flags.contains("accept-proxy") || header != nil {
             listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
-            listener.comments.append("accept_proxy: list your downstream proxies here; HAProxy needed no such list.")
+            listener.comments.append("accept_proxy: list the proxies that may send a PROXY header.")
         }
         guard bind.isSecure else { return }
         var certificates: [Setting] = []
         for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
             let file = resolvePath(certificate, "crt-base")
-            // A directory means all the certificates in it.
+            // If `crt` is a directory, HAProxy loads all certificates in it.
             let inDirectory = environment.paths(matching: file + "/*.pem")
             certificates += (inDirectory.isEmpty ? [file] : inDirectory).map { .text($0) }
         }

@@ -6,11 +6,11 @@ extension HAProxyImporter {
     /// The name of the pool that a section becomes.
     static func poolName(_ section: String) -> String { NameSanitizer.sanitize(section.isEmpty ? "web" : section) }
 
-    /// Reads the backends of a section.
+    /// Imports the servers and settings of a `backend` or `listen` section as a pool.
     func readPool(_ section: HAProxySection) {
         let index = site.findOrAddPool(named: Self.poolName(section.name))
         var pool = site.pools[index]
-        // The lines of a `listen` section are reported with the listeners that it becomes.
+        // Unsupported directives in a `listen` section are reported on its listeners instead of its pool.
         if section.kind != "listen" { pool.comments = reportDirectives(section) }
         readBalance(section, &pool)
         pool.settings.addMissingEntries(from: mappedSettings(of: .pool, in: section))
@@ -27,7 +27,7 @@ extension HAProxyImporter {
         var servers = section.allLines("server").map { HAProxyServer($0, common: section.allLines("default-server")) }
         let hasAllBackups = section.lastLine("option allbackups") != nil
         let backups = servers.indices.filter { servers[$0].isBackup }
-        // Without allbackups only the first backup that is up serves.
+        // Without `option allbackups`, HAProxy uses only the first healthy backup server.
         if !hasAllBackups, backups.count > 1 {
             for (tier, index) in backups.enumerated() { servers[index].backupTier = min(tier + 1, 16) }
         }
@@ -60,7 +60,7 @@ extension HAProxyImporter {
         addDefaultServerTimeouts(section, servers, to: &pool.settings)
         for server in servers { readConnectionOptions(server, &pool) }
         if let other = servers.first(where: { $0.flags.contains("ssl") != servers[0].flags.contains("ssl") }) {
-            let advice = "a pool cannot mix TLS and plaintext backends: move this one to a separate pool"
+            let advice = "a pool cannot mix TLS and plaintext backends: move this server to a separate pool"
             pool.comments.append(remarks.add(.changed, other.line.text, at: other.line.position, advice))
         }
         readPassiveHealth(servers, &pool)

@@ -45,7 +45,7 @@ extension HAProxyImporter {
 }
 
 extension HAProxySection {
-    /// The duration on the last line with one of these keywords.
+    /// The duration argument of the section's last directive with one of the given names.
     fileprivate func duration(_ names: String...) -> Setting? {
         lines.last { names.contains($0.name) }.flatMap { ValueConversion.milliseconds.convert($0.arguments) }
     }

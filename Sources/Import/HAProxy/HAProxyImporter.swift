@@ -149,7 +149,9 @@ final class HAProxyImporter {
         return settings
     }
 
-    /// The lines of a file of patterns or of a map, without comments; nil where it cannot be read.
+    /// Reads an ACL pattern file or map file without its comments.
+    ///
+    /// Returns nil if the file is unreadable.
     func readLines(of path: String) -> [String]? {
         let candidates = [
             path,

@@ -14,19 +14,19 @@ struct HAProxyLine: Hashable {
     }
     /// The words after the keyword.
     var arguments: [String] { Array(words.dropFirst(name.contains(" ") ? 2 : 1)) }
-    /// The line as remarks show it.
+    /// The words joined by spaces, as quoted in import diagnostics.
     var text: String { words.joined(separator: " ") }
-    /// The line as the origin of a route.
+    /// The directive text and position, recorded on the routes that are generated from this line.
     var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, position: position) }
 }
 
 /// A section of HAProxy's configuration.
 struct HAProxySection {
-    /// `frontend`, `backend` and so on.
+    /// The keyword that opens the section, such as `frontend` or `backend`.
     var kind: String
     /// The section name; empty for `global`.
     var name: String
-    /// All words after the kind.
+    /// The words that follow the section keyword on the section's first line.
     var arguments: [String]
     /// The lines inherited from `defaults`, followed by the section's own lines.
     var lines: [HAProxyLine] = []
@@ -45,7 +45,7 @@ struct HAProxySection {
         return String(uri.prefix { $0 != "?" && $0 != ";" })
     }
 
-    /// The section without the lines that a later `no` cancels.
+    /// The section without the options that a later `no option` line disables.
     var withoutNegatedOptions: Self {
         var section = self
         section.lines = []
@@ -83,10 +83,12 @@ struct HAProxySection {
     var hasServers: Bool { lines.contains { $0.name == "server" || $0.name == "server-template" } }
 
     func allLines(_ name: String) -> [HAProxyLine] { lines.filter { $0.name == name } }
-    /// The last line with a keyword.
+    /// The section's last line that starts with the given keyword.
     func lastLine(_ name: String) -> HAProxyLine? { lines.last { $0.name == name } }
 
-    /// The sections of a file; lines before the first one are a section without kind.
+    /// Parses an HAProxy configuration file into sections.
+    ///
+    /// Lines before the first section keyword form a section whose `kind` is empty.
     static func sections(of text: String, file: String) -> [Self] {
         var sections = [Self(kind: "", name: "", arguments: [], position: FilePosition(file: file, line: 1))]
         var rest = ""
@@ -133,7 +135,7 @@ struct HAProxySection {
         var isEscaped = false
         for character in line {
             if isEscaped {
-                // Backslashes that belong to regular expressions stay.
+                // Keep backslashes that are regex escapes rather than HAProxy escapes.
                 word = (word ?? "") + (" #\"'\\".contains(character) ? "" : "\\") + "\(character)"
                 isEscaped = false
             } else if character == "\\", quote != "'" {

@@ -4,7 +4,9 @@ import ApusConfiguration
 final class HAProxyMaps {
     let generatedMaps = GeneratedMaps()
     var mapsByName: [String: Settings] { generatedMaps.mapsByName }
-    /// The lines of a map's file, without comments; nil where it cannot be read.
+    /// Reads a map file's lines without comments.
+    ///
+    /// Returns nil if the file is unreadable.
     private let lines: (String) -> [String]?
     /// Whether a file exists at its configured path, rather than next to the configuration.
     private let fileExists: (String) -> Bool

@@ -9,7 +9,9 @@ extension HAProxyRules {
         "x-forwarded-port": "${port}", "x-forwarded-proto": "${scheme}",
     ]
 
-    /// The changes that a rule makes; nil for other rules.
+    /// Translates a header or path rewrite rule into route modifications.
+    ///
+    /// Returns nil for other rules.
     func change(_ line: HAProxyLine, when: ConditionExpression) -> [Change]? {
         var words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
         let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
@@ -59,7 +61,7 @@ extension HAProxyRules {
         guard let apply else { return nil }
         let isRequestRule = Self.headersKey(line) == "request_headers"
         let name = words.first?.trimmingSuffix(":") ?? ""
-        // Automatic headers already replace whatever the client sent.
+        // Headers that Apus sets automatically already overwrite the client's value.
         let isAutomatic = Self.automaticHeaders[name.lowercased()] != nil
         let removal = isRequestRule && !isAutomatic && !name.isEmpty ? removeHeader(line, [name]) : nil
         guard !when.hasUnknownCondition else {
@@ -76,9 +78,9 @@ extension HAProxyRules {
         line.name.hasPrefix("http-request") || line.name.hasPrefix("req") ? "request_headers" : "response_headers"
     }
 
-    /// The change that sets or adds a header.
+    /// Returns a closure that adds a set-header or add-header rule to a route's settings.
     ///
-    /// Returns nil for an automatic header, and for an unsupported one, which is reported.
+    /// Returns nil if Apus sets the header automatically, or if the rule is unsupported, which is reported.
     private func setHeader(_ line: HAProxyLine, _ words: [String], isAdded: Bool) -> ((inout Settings) -> Void)? {
         guard words.count > 1 else { return nil }
         let (name, direction) = (words[0].trimmingSuffix(":"), Self.headersKey(line))
@@ -187,7 +189,7 @@ extension HAProxyRules {
         guard words.count == 2,
             let parts = words[0].wholeMatch(of: #/\^\((?:\[\^ :?\]|\.)[*+](\) \/| \/\))([^ ]*)/#)?.output
         else { return nil }
-        // The path's first slash may belong to the group.
+        // The leading slash of the path may be inside the first capture group.
         let start = parts.1 == " /)" ? "\\1" : "\\1 /"
         guard words[1].hasPrefix(start) else { return nil }
         let target = words[1].dropFirst(start.count).replacing(#/\\(\d)/#) { "\\\((Int($0.output.1) ?? 1) - 1)" }
@@ -195,7 +197,7 @@ extension HAProxyRules {
         return isPath ? ["^/" + parts.2.replacing("[/]", with: "/"), "/" + target] : nil
     }
 
-    /// A change of the path, or of the part of it that a regular expression matches.
+    /// Translates a rule that rewrites the whole path, or the part of it that a regex matches.
     private func pathRewriteChanges(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression, replaces: Bool)
         -> [Change]?
     {

@@ -3,12 +3,12 @@ import ApusConfiguration
 // Imports redirect rules.
 
 extension HAProxyRules {
-    /// The route for a redirect.
+    /// Translates an HAProxy redirect rule into a route.
     func redirect(_ line: HAProxyLine, _ value: (String) -> String?) -> ImportedRoute? {
         let status = value("code").flatMap(Int.init) ?? 302
         var route: ImportedRoute?
         let slash = line.words.contains("append-slash") ? "/" : ""
-        // A line break would start additional headers.
+        // A line break in the redirect target is a way to inject additional response headers in HAProxy.
         if (value("location") ?? value("prefix"))?.contains("\\n") ?? false {
             return .notImplemented(
                 remarks.add(.returns501, line.text, at: line.position, "add a route with 'redirect' and these headers")

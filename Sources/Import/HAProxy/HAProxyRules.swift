@@ -28,11 +28,13 @@ struct HAProxyRules {
         /// The response to send instead of proxying, if the change cannot be imported.
         var response: ImportedRoute?
         var apply: (inout Settings) -> Void = { _ in }
-        /// Applied instead if there are too many conditional changes, so that clients cannot spoof an identity header.
+        /// The modification to apply instead if this one exceeds ``maxConditionalChanges``.
+        ///
+        /// It prevents clients from spoofing an identity header.
         var fallback: ((inout Settings) -> Void)?
     }
 
-    /// The maximum number of conditional changes per route.
+    /// The maximum number of conditional header or path rules per route.
     ///
     /// Each one doubles the number of routes.
     private static let maxConditionalChanges = 3
@@ -43,7 +45,7 @@ struct HAProxyRules {
         var changes: [Change] = []
         // Requests that an `allow` rule lets pass skip all later rules of its kind.
         var allowed: [String: [ConditionExpression]] = [:]
-        // Later rules see the path that an earlier one has set.
+        // Later rules match against the path as rewritten by earlier rules.
         var rewritten: RewrittenPath?
         let lines = section.lines.inEvaluationOrder.filter { $0.name != "acl" }
         let hasTooManyRewrites = lines.count(where: rewritesConditionally) > Self.maxConditionalChanges
@@ -81,7 +83,7 @@ struct HAProxyRules {
                     return trackRewrite(change, of: line, lines[(index + 1)...], later, &rewritten)
                 }
             } else if case .denied? = HAProxyKeywordTable.rule(for: line.name)?.resolved(for: line.arguments) {
-                // The rule could have denied any client.
+                // Fail closed: the unsupported rule could have denied any client.
                 steps.append(.route(when, .status(403)))
             }
         }
@@ -92,7 +94,7 @@ struct HAProxyRules {
         }
     }
 
-    /// Drops the conditional changes if there are too many.
+    /// Drops conditional header and path rules if their number exceeds ``maxConditionalChanges``.
     private func droppingExcessChanges(_ changes: [Change]) -> [Change] {
         let count = changes.count { $0.when != .constant(true) && !$0.restrictsAccess && $0.response == nil }
         guard count > Self.maxConditionalChanges, let first = section.lines.first else { return changes }
@@ -101,7 +103,7 @@ struct HAProxyRules {
             .notImported,
             text,
             at: first.position,
-            "too many conditional changes: add them to the routes that need them"
+            "too many conditional header or path rules: add them to the routes manually"
         )
         return changes.compactMap { change in
             if change.when == .constant(true) || change.restrictsAccess || change.response != nil { return change }
@@ -110,7 +112,7 @@ struct HAProxyRules {
         }
     }
 
-    /// Whether a rule changes the paths of some requests, and not of all.
+    /// Whether a rule rewrites the path only for requests that match a condition.
     private func rewritesConditionally(_ line: HAProxyLine) -> Bool {
         guard line.name.contains(#/^req|-(path|uri)/#) else { return false }
         return (change(line, when: conditions.condition(of: line)) ?? []).contains {
@@ -186,7 +188,7 @@ struct HAProxyRules {
                     }
                     change.apply(&changed.settings)
                     if let captures = change.captures { changed.captures = captures }
-                    // The target of a redirect is no secret, so no password is needed to see it.
+                    // Redirects do not require basic authentication, because their target is not secret.
                     if changed.target["redirect"] != nil { changed.settings["basic_auth"] = nil }
                     let more = paths + [change.pathRewrite].compactMap { $0 }
                     if change.when == .constant(true) { return [(when, changed, more)] }
@@ -228,7 +230,7 @@ struct HAProxyRules {
         }
         return [
             Change(when: ConditionExpression.all(others).simplified, restrictsAccess: true) { settings in
-                // A route has one limit, so keep the stricter one.
+                // A route supports only one rate limit, so keep the stricter one.
                 if let other = settings["rate_limit"], other.requestsPerMillisecond < rate.requestsPerMillisecond {
                     return
                 }

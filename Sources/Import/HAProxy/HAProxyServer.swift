@@ -1,17 +1,19 @@
 import ApusConfiguration
 
-/// A `server` line.
+/// A backend server, parsed from an HAProxy `server` line.
 struct HAProxyServer {
     let line: HAProxyLine
     let name: String
     /// The address, including the port.
     let address: String
     private(set) var options: [String: String] = [:]
-    /// Options without a value.
+    /// The `server` options that take no value, such as `check` and `backup`.
     private(set) var flags: Set<String> = []
     /// Options that are not imported, or that behave differently.
     private(set) var unsupportedOptions: [(option: String, rule: DirectiveRule?)] = []
-    /// The tier of a backup, from 1; lower tiers serve first.
+    /// The priority of a backup server, starting at 1.
+    ///
+    /// Lower tiers are used first.
     var backupTier = 1
 
     init(_ line: HAProxyLine, common: [HAProxyLine]) {
@@ -37,7 +39,7 @@ struct HAProxyServer {
 
     /// A placeholder for the port that the client connected to, followed by an offset.
     ///
-    /// See ``Site/resolvePorts()``.
+    /// See ``ImportedConfig/resolvePorts()``.
     static let portOffsetMarker = ":port+"
 
     /// The offset from the client's destination port: 0 if no port is given, nil for an absolute port.

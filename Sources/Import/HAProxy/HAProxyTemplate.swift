@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// Translates HAProxy format strings into Apus templates.
 enum HAProxyTemplate {
-    /// Samples for which Apus has a variable.
+    /// Maps HAProxy sample fetches to the equivalent Apus variables.
     private static let variableNames = [
         "src": "client_ip", "src_port": "client_port", "dst_port": "port", "path": "path", "query": "query",
         "url": "path", "pathq": "path", "capture.req.uri": "path",
@@ -93,7 +93,7 @@ enum HAProxyTemplate {
                 as: "ssl-c-used"
             )
         case "ssl_c_s_dn":
-            // One part of the name, such as CN.
+            // The argument selects one attribute of the distinguished name, such as CN.
             guard let part = fetch.argument.wholeMatch(of: #/([A-Za-z]+)(?:,1)?/#)?.output.1.uppercased() else {
                 return nil
             }

@@ -27,9 +27,9 @@ struct HAProxyUsers {
         }
     }
 
-    /// The password hashes by user; nil when no user is left.
+    /// The password hashes by user name, or nil if no user qualifies.
     ///
-    /// `groups`: A user must be in one of these; empty for all users.
+    /// Only members of `groups` are included, unless `groups` is empty.
     func passwords(of groups: [String]) -> Setting? {
         let chosen = users.filter { groups.isEmpty || !$0.groups.isDisjoint(with: groups) }
         guard !chosen.isEmpty else { return nil }
@@ -68,7 +68,7 @@ extension HAProxyRules {
         return [
             Change(when: asked, appliesToLocalResponses: true, restrictsAccess: true) { route in
                 var own = settings
-                // A request has one password, so its user has to be in the list of each rule.
+                // A request carries one set of credentials, so the user must be in the `userlist` of every auth rule.
                 if let others = route["basic_auth"]?.settings {
                     let both = users.settings.entries.filter { others[["users", $0.key]] == $0.value }
                     own["users"] = both.isEmpty ? nil : .mapping(Settings(entries: both))

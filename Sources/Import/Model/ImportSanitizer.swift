@@ -184,7 +184,7 @@ struct ImportSanitizer {
         return rest.isEmpty ? "" : rest.first == "." ? String(rest.dropFirst()) : nil
     }
 
-    /// Removes the value at a path; if there is none, the nearest one that contains the path.
+    /// Removes the setting at a key path, or its nearest ancestor if that setting does not exist.
     private func removeInvalid(_ path: String, from settings: inout Settings) {
         var keys = path.split(separator: ".").map(String.init)
         while let last = keys.last {

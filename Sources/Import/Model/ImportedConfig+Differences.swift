@@ -48,7 +48,7 @@ extension ImportedConfig {
                 "With cors, responses have Vary: Origin, backend Access-Control headers are removed, and "
                     + "Apus responds to OPTIONS preflight requests."
             ),
-            (has("request_id"), "Clients get X-Request-ID, too."),
+            (has("request_id"), "X-Request-ID is also sent to clients in responses."),
             (
                 pools.contains { $0.settings["sticky.cookie"] != nil },
                 "The sticky cookie is signed, names no server and has HttpOnly and SameSite; setting it adds "

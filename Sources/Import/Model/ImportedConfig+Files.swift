@@ -21,7 +21,7 @@ extension ImportedConfig {
                 _ = try environment.bytes(of: path)
                 return true
             } catch {
-                // A file that is there but cannot be read now may be readable for the node later.
+                // An existing file that the importer cannot read may still be readable by the Apus process.
                 if case .failure(let reason) = error { return !reason.contains("No such file") }
                 return true
             }
@@ -64,7 +64,7 @@ extension ImportedConfig {
 }
 
 extension ImportedConfig.Pool {
-    /// No CA issues a certificate for this name.
+    /// A server name for which no CA issues certificates, so that backend verification always fails.
     private static let unverifiableName: Setting = "ca-missing.invalid"
 
     /// Omits missing TLS files.

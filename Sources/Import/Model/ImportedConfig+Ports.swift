@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// HAProxy connects to a server without a port on the port that the client connected to.
+// If a `server` has no port, HAProxy uses the destination port of the client's connection.
 
 extension ImportedConfig {
     /// Resolves relative server ports, creating one pool per listening port.

@@ -28,7 +28,7 @@ extension ImportedConfig {
                 continue
             }
             listeners[index].settings["trusted_proxies"] = Self.privateNetworks
-            let comment = "trusted_proxies: list your downstream proxies here; \(program) needed no such list."
+            let comment = "trusted_proxies: list your downstream proxies here; \(program) trusted any client."
             listeners[index].comments.append(comment)
         }
     }

@@ -2,13 +2,13 @@ import ApusConfiguration
 
 /// The Apus configuration that an import builds.
 struct ImportedConfig {
-    /// The listeners, in the files' order.
+    /// The imported listeners, in source order.
     var listeners: [Listener] = []
-    /// The pools, in the files' order.
+    /// The imported pools, in source order.
     var pools: [Pool] = []
-    /// All other sections, such as `log`.
+    /// The top-level sections other than `listeners` and `pools`, such as `log`.
     var settings = Settings()
-    /// The comments that are written at the top.
+    /// The comments at the top of the generated file.
     var comments: [String] = []
     /// Whether the source defines listeners, even if none could be imported.
     var hasListeners = false
@@ -74,7 +74,7 @@ struct ImportedConfig {
     }
 }
 
-/// Makes names that Apus accepts.
+/// Converts imported names into valid Apus listener and pool names.
 enum NameSanitizer {
     /// The closest valid Apus name.
     static func sanitize(_ text: String) -> String {

@@ -5,7 +5,7 @@ struct ImportedRoute: Equatable {
     var match = Match()
     /// The action: `files`, `pool`, `pools`, `redirect` or `respond`.
     var target: Settings
-    /// All other settings, by Apus key.
+    /// The route's settings other than its match and action, such as timeouts and headers.
     var settings = Settings()
     /// Comments to write above the route.
     var comments: [String] = []
@@ -55,8 +55,8 @@ struct ImportedRoute: Equatable {
 indirect enum RoutingStep {
     /// Requests that meet the condition take the route.
     case route(ConditionExpression, ImportedRoute)
-    /// Requests that meet the condition take these steps.
+    /// Nested steps for the requests that match the condition.
     ///
-    /// Those that none of the steps matches continue after the group.
+    /// A request that matches no nested step continues after the group.
     case group(ConditionExpression, [RoutingStep])
 }

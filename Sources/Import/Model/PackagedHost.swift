@@ -47,7 +47,7 @@ package struct PackagedHost: Sendable {
         }
         for index in others {
             let address = site.listeners[index].address
-            // The packaged socket units always start, so give them a port that is in use.
+            // The packaged systemd socket units always start, so assign them to ports that the configuration uses.
             let usual = address.hasSuffix(":443") ? "https" : "http"
             let reserved = taken.union(["http", "https", "health"])
             let name =

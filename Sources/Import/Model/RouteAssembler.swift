@@ -11,10 +11,10 @@ struct RouteAssembler {
     /// Collects remarks on routes that cannot be expressed.
     let remarks: RemarkCollector
 
-    /// The routes equivalent to the steps.
+    /// Flattens the routing steps into an equivalent first-match list of routes.
     func routes(of steps: [RoutingStep]) -> [ImportedRoute] {
         var routes: [ImportedRoute] = []
-        // Requests that an earlier route matches never get to a later one.
+        // Skip routes that are shadowed by an earlier route with the same match.
         for route in self.routes(of: steps, within: .constant(true)) {
             let isShadowed = routes.contains { $0.match == route.match && $0.target["redirect.scheme"] == nil }
             if !isShadowed { routes.append(route) }
@@ -134,7 +134,7 @@ struct RouteAssembler {
         -> [ImportedRoute]
     {
         guard let origin = route.origin else { return [] }
-        let advice = "its conditions cannot be written as a match; add a route by hand"
+        let advice = "the conditions cannot be expressed as a route match; add the route manually"
         let response = ImportedRoute.notImplemented(
             remarks.add(.returns501, origin.directive, at: origin.position, advice)
         )

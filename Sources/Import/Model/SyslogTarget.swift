@@ -2,11 +2,11 @@ import ApusConfiguration
 
 /// A syslog server in the source configuration.
 struct SyslogTarget {
-    /// A host with a port if there is one, or the path of a socket.
+    /// The syslog server's `host[:port]` or Unix socket path.
     var address: String
     /// The syslog facility, such as `local0`.
     var facility: String?
-    /// The program's name in each message.
+    /// The syslog tag, which identifies the program in each message.
     var tag: String?
 
     /// The facilities that Apus supports.

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// Translates the condition of an nginx `if`.
 enum NginxCondition {
-    /// The words in the parentheses; nil where there are none.
+    /// The tokens of an `if` condition, or nil if the condition is not in parentheses.
     static func words(of directive: NginxDirective) -> [String]? {
         var words = directive.arguments
         guard let first = words.first, first.hasPrefix("("), let last = words.last, last.hasSuffix(")") else {
@@ -14,7 +14,7 @@ enum NginxCondition {
         return words
     }
 
-    /// The expression for the text in the parentheses.
+    /// Translates the condition of an nginx `if` directive into a ``ConditionExpression``.
     static func expression(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression {
         let words = words(of: directive) ?? []
         switch words.count {

@@ -3,13 +3,13 @@ struct NginxDirective: Hashable {
     var name: String
     /// The arguments, unquoted.
     var arguments: [String] = []
-    /// The directives between its braces; nil for one that ends with a semicolon.
+    /// The nested directives of a block directive, or nil for a simple directive.
     var block: [NginxDirective]?
     var position: FilePosition
 
     /// The first argument, or an empty string.
     var argument: String { arguments.first ?? "" }
-    /// The directive in one line.
+    /// The directive's name and arguments, joined by spaces.
     var text: String { ([name] + arguments).joined(separator: " ") }
     /// All directives in the block, recursively.
     var descendants: [Self] { (block ?? []).flatMap { [$0] + $0.descendants } }
@@ -18,7 +18,7 @@ struct NginxDirective: Hashable {
         name == "return" && argument.hasPrefix("3")
             || name == "rewrite" && ["permanent", "redirect"].contains(arguments.last)
     }
-    /// The directive as the origin of a route.
+    /// The directive text and position, recorded on the routes that are generated from this directive.
     var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, position: position) }
 }
 

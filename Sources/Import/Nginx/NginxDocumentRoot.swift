@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// An nginx `root` or `alias`, translated into a route's `files` settings.
 struct NginxDocumentRoot {
-    /// The `root` or `alias`.
+    /// The `root` or `alias` directive that defines the document root.
     let directive: NginxDirective?
     /// The absolute path, without a final `/`.
     let path: String
@@ -80,7 +80,7 @@ struct NginxDocumentRoot {
         if self.tryPaths == Route.Files.defaultTryPaths { self.tryPaths = [] }
     }
 
-    /// The keys of `files`.
+    /// The route's `files` settings for this document root.
     var settings: Settings {
         var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
         if !indexFiles.isEmpty, indexFiles != ["index.html"] { settings["index"] = .list(indexFiles.map { .text($0) }) }

@@ -80,7 +80,7 @@ extension NginxImporter {
 }
 
 extension NginxDirective {
-    /// The requests with a method that a `limit_except` names; GET includes HEAD.
+    /// Matches the methods listed in a `limit_except` directive, where GET implies HEAD.
     var methodCondition: ConditionExpression {
         .condition(.method, (arguments + (arguments.contains("GET") ? ["HEAD"] : [])).map { .exact($0) })
     }

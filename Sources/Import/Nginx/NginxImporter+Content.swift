@@ -15,7 +15,7 @@ extension NginxImporter {
         return [.group(limit.methodCondition, steps), .group(.constant(true), others)]
     }
 
-    /// The content steps without authentication.
+    /// The routing steps of a location's content handler, before authentication is added.
     private func unauthenticatedContent(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?)
         -> [RoutingStep]
     {

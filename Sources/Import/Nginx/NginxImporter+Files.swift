@@ -70,7 +70,7 @@ extension NginxImporter {
         .condition(.path, [Pattern(kind: .suffix, text: "/")])
     }
 
-    /// The settings of a route for files.
+    /// The route settings for a location that serves static files.
     private func fileSettings(in scope: NginxScope) -> Settings {
         var settings = responseHeaders(in: scope, isForFiles: true)
         let rules = mediaTypes(in: scope).rules + (settings["response_rules"]?.elements ?? [])
@@ -92,7 +92,7 @@ extension NginxImporter {
             return
         }
         let advice =
-            "static files get the fallback's response headers; add a separate route to set others"
+            "static files get the response headers of the try_files fallback; add a separate route for them"
         remarks.add(.changed, tried.text, at: tried.position, advice)
     }
 
@@ -207,7 +207,7 @@ extension NginxImporter {
             tryPaths.append(page)
         } else if !hasNext {
             let advice =
-                "the fallback is not supported: keep it in nginx on a separate port and proxy to it"
+                "unsupported try_files fallback: keep it in nginx on a separate port and proxy to it"
             let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
             directory.comments.append(comment)
             rest = .status(501)
@@ -259,7 +259,7 @@ extension NginxImporter {
         directory.try(["$uri", "$uri/", page])
     }
 
-    // MARK: Pages with a location of their own
+    // MARK: Index and fallback pages with separate locations
 
     /// Adds the headers from the location of an index or fallback page, which nginx reaches by internal redirect.
     private func addPageRules(

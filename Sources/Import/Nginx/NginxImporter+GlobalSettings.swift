@@ -3,7 +3,7 @@ import ApusConfiguration
 // Logs and other settings for the whole node.
 
 extension NginxImporter {
-    /// Reads the settings for the whole node.
+    /// Imports process-wide settings, such as logging.
     func readGlobalSettings(_ scope: NginxScope) {
         site.settings = mappedSettings(of: .topLevel, in: scope)
         if site.settings["log.level"] == "error" || site.settings["log.level"] == "info" {
@@ -50,7 +50,7 @@ extension NginxImporter {
                 .notImported,
                 "log_format \(name)",
                 at: format.position,
-                "set log.access.format; json includes every field"
+                "set log.access.format; the json format includes every log field"
             )
             return "json"
         }

@@ -23,7 +23,7 @@ extension NginxImporter {
             scope.allDirectives("proxy_set_header") + (target.isGRPC ? scope.allDirectives("grpc_set_header") : [])
         var host: String? = target.host
         if !scope.isOn("proxy_pass_request_headers", otherwise: true) {
-            // nginx sends no forwarding headers in this case either.
+            // With `proxy_pass_request_headers off`, nginx sends no X-Forwarded-* headers either.
             settings["request_headers.remove"] = .list(["*"] + Self.automaticHeaders.keys.sorted().map { .text($0) })
         }
         for header in headers where header.arguments.count == 2 {
@@ -54,7 +54,7 @@ extension NginxImporter {
         let names = (settings["request_headers.set"]?.settings.entries.map(\.key) ?? []) + removed
         let variants = names.flatMap { name in
             let parts = name.lowercased().split(separator: "-").map(String.init)
-            // Longer names have too many variants.
+            // Skip header names with more than five words, which have too many `-`/`_` combinations.
             guard let first = parts.first, parts.count <= 5 else { return [String]() }
             let all = parts.dropFirst().reduce([first]) { names, part in
                 names.flatMap { ["\($0)-\(part)", "\($0)_\(part)"] }
@@ -65,7 +65,7 @@ extension NginxImporter {
         settings.append(variants.map { .text($0) }, to: ["request_headers", "remove"])
     }
 
-    /// Takes an automatic header off the removal list.
+    /// Removes a header that Apus sets automatically from the `request_headers.remove` list.
     private static func keepHeader(_ name: String, in settings: inout Settings) {
         guard let removed = settings["request_headers.remove"]?.elements else { return }
         settings["request_headers.remove"] = .list(removed.filter { $0.text != name })
@@ -252,7 +252,7 @@ extension NginxImporter {
             "text/html", "text/xml", "text/plain", "text/vnd.wap.wml", "application/javascript", "application/rss+xml",
         ]
         var types = (scope.lastDirective("charset_types")?.arguments).map { ["text/html"] + $0 } ?? usual
-        // The current name of the same media type.
+        // `text/javascript` is the current name of `application/javascript`.
         if types.contains("application/javascript") { types.append("text/javascript") }
         let expression = "(" + types.map(Pattern.escaped).joined(separator: "|") + ")"
         return ["replace": ["content-type": ["regex": .text(expression), "with": .text("${1}; charset=\(charset)")]]]

@@ -74,7 +74,7 @@ extension NginxImporter {
         }
     }
 
-    /// Expressions that refer to the requested file.
+    /// The nginx variables that expand to the path of the requested file.
     private static let requestedFileVariables: Set = [
         "$request_filename", "$document_root$uri", "$document_root/$uri", "$document_root$request_uri",
     ]
@@ -122,7 +122,7 @@ extension NginxImporter {
         let advice =
             dependsOnRequest
             ? "file tests are not supported: the file is assumed to be missing"
-            : "the file is tested only at import: add a route for when it exists"
+            : "the file test is evaluated once, at import: add a route manually if the file is created"
         remarks.add(.changed, directive.text, at: directive.position, advice)
         let exists = !dependsOnRequest && (try? environment.bytes(of: file)) != nil
         return .constant(exists != words[0].hasPrefix("!"))

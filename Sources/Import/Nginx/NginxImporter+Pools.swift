@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports `upstream` blocks and inline backend addresses.
 
 extension NginxImporter {
-    /// Reads an `upstream`.
+    /// Imports an nginx `upstream` block as a pool.
     func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
         let name = NameSanitizer.uniqueName(upstream.argument, taken: site.pools.map(\.name))
         poolNamesByUpstream[upstream.argument] = name
@@ -157,7 +157,7 @@ extension NginxImporter {
     func mayHaveMultipleBackends(_ pool: ImportedConfig.Pool) -> Bool {
         guard let backends = pool.settings["backends"]?.elements, backends.count == 1 else { return true }
         guard let address = backends[0].text ?? backends[0].settings["address"]?.text else { return true }
-        // A name may have several addresses.
+        // A hostname may resolve to several addresses.
         return !address.hasPrefix("unix:") && !address.hasPrefix("localhost:") && address.contains(#/^[a-zA-Z_$]/#)
     }
 

@@ -7,7 +7,8 @@ extension NginxImporter {
     func readResolver(_ main: [NginxDirective]) {
         let all = main.flatMap { [$0] + $0.descendants }
         guard let resolver = all.first(where: { $0.name == "resolver" }) else { return }
-        // All other names are looked up by the system when nginx starts.
+        // nginx uses `resolver` only for names resolved at run time. It resolves other names at startup with the system
+        // resolver.
         let isUsed = all.contains { directive in
             switch directive.name {
             case "server": directive.arguments.contains("resolve")
@@ -16,7 +17,7 @@ extension NginxImporter {
             }
         }
         guard isUsed else {
-            remarks.add(.unneeded, resolver.text, at: resolver.position, "no backend name is resolved with it")
+            remarks.add(.unneeded, resolver.text, at: resolver.position, "no backend hostname uses this resolver")
             return
         }
         let servers = resolver.arguments.filter { !$0.contains("=") }

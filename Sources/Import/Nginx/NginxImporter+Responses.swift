@@ -90,7 +90,7 @@ extension NginxImporter {
         return settings.isEmpty ? "true" : .mapping(settings)
     }
 
-    // MARK: After a rewrite
+    // MARK: Location and cookie rewriting
 
     private func rewriteBack(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
         var settings = Settings()

@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports `rewrite` as redirects and path rewrites.
 
 extension NginxImporter {
-    /// The steps of a `rewrite` in a server or a location.
+    /// Translates a `rewrite` directive in a `server` or `location` block into routing steps.
     func rewriteSteps(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let words = directive.arguments
         guard words.count >= 2 else { return [] }
@@ -152,7 +152,7 @@ extension NginxImporter {
 
     /// Applies the rewrite to a step.
     ///
-    /// `unserved` replaces static file routes that cannot use the new path.
+    /// `fallBackTo501` replaces static file routes that cannot use the new path.
     private func rewriting(
         _ step: RoutingStep,
         _ rewrite: SimplifiedRewrite,

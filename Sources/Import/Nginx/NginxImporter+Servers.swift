@@ -3,14 +3,14 @@ import ApusConfiguration
 // Merges servers that share an address into one listener with routes by host.
 
 extension NginxImporter {
-    /// A server with one of its addresses.
+    /// An nginx `server` block paired with one of its `listen` addresses.
     private struct ServerBinding {
         var server: NginxDirective
         var listen: NginxListen
         var steps: [RoutingStep]
     }
 
-    /// Reads all `server`s.
+    /// Imports the `server` blocks as listeners, one per listen address.
     func readServers(_ servers: [NginxDirective], _ scope: NginxScope) {
         var addresses: [String] = []
         var entries: [String: [ServerBinding]] = [:]
@@ -101,7 +101,7 @@ extension NginxImporter {
             guard !pages.contains(where: { $0.hasPrefix(text) }) else { continue }
             guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
             let advice =
-                "responses with X-Accel-Redirect become 501; let the backend send the file itself"
+                "X-Accel-Redirect is not supported and returns 501; make the backend send the file"
             remarks.add(.returns501, location.text, at: mark.position, advice)
             site.hasInternalRedirects = true
         }
@@ -149,7 +149,7 @@ extension NginxImporter {
             let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
             listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
             if networks.isEmpty {
-                listener.comments.append("accept_proxy: list your downstream proxies here; nginx needed no such list.")
+                listener.comments.append("accept_proxy: list the proxies that may send a PROXY header; nginx accepted any.")
             }
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
@@ -224,7 +224,7 @@ extension NginxImporter {
             tls["client_certificates.ca"] = .text(client.ca)
             tls["client_certificates.crl"] = client.crl.map { .text($0) }
             tls["client_certificates.verify_depth"] = .text(client.depth)
-            // Where some servers of an address ask for no certificate, the listener cannot require one.
+            // The listener can require a client certificate only if every `server` on its address does.
             if clients.contains(where: { $0?.isRequired != true }) {
                 tls["client_certificates.mode"] = "optional"
             }

@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// The steps for the requests of a server, a location or an `if`.
+// Translates `server`, `location` and `if` blocks into routing steps.
 
 extension NginxImporter {
-    /// The steps for a server's requests.
+    /// Translates a `server` block into routing steps.
     func steps(ofServer server: NginxDirective, in outer: NginxScope) -> [RoutingStep] {
         let block = server.block ?? []
         var scope = outer.entering(block)
@@ -41,7 +41,7 @@ extension NginxImporter {
         return Self.addingComments(steps.steps, comments)
     }
 
-    /// The steps for the requests of a location.
+    /// Translates a `location` block into routing steps.
     private func steps(of location: NginxLocation, in outer: NginxScope) -> [RoutingStep] {
         let block = location.directive.block ?? []
         var scope = outer.entering(block)
@@ -115,7 +115,7 @@ extension NginxImporter {
         }
     }
 
-    /// Puts comments above the first route.
+    /// Attaches comments to the first route in the steps, to be written above it in the generated file.
     static func addingComments(_ steps: [RoutingStep], _ comments: [String]) -> [RoutingStep] {
         guard let first = steps.first, !comments.isEmpty else { return steps }
         switch first {
@@ -129,7 +129,9 @@ extension NginxImporter {
 
     // MARK: Rewriting
 
-    /// The steps for `return`, `rewrite`, `set` and `if`, which run first, and whether they handle every request.
+    /// Translates nginx's rewrite phase (`return`, `rewrite`, `set` and `if`) into routing steps.
+    ///
+    /// Also returns whether those steps handle every request.
     func rewritePhase(
         _ block: [NginxDirective],
         in scope: inout NginxScope,

@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports the `stream` block (TCP and UDP proxying).
 
 extension NginxImporter {
-    /// Reads a `stream`.
+    /// Imports the servers of an nginx `stream` block as TCP and UDP listeners.
     func readStreams(_ block: [NginxDirective]) {
         site.comments += reportDirectives(block)
         var scope = NginxScope(enclosingBlocks: [block], generatedMaps: generatedMaps)

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// Media types of files.
+// Imports the MIME types of static files.
 
 extension NginxImporter {
     /// Translates `types` and `default_type` into types by extension, plus response rules for other files.

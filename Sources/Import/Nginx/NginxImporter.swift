@@ -10,13 +10,13 @@ final class NginxImporter {
     var poolNamesByUpstream: [String: String] = [:]
     /// Maps generated for templates and conditions.
     let generatedMaps = GeneratedMaps()
-    /// Pools by the host and the protocol that a `proxy_pass` or the like names.
+    /// Pool names, keyed by the host and protocol of a `proxy_pass` or `grpc_pass` target.
     var poolNamesByTarget: [String: String] = [:]
-    /// The identities of files that the user named; an `include` of these is skipped.
+    /// Identifies the files given on the command line, so that an `include` does not import them again.
     private var inputFiles: Set<String> = []
     /// The depth of the internal redirects that are being followed.
     var redirectDepth = 0
-    /// Deeper chains are treated as a loop.
+    /// The longest chain of internal redirects to follow before assuming a loop.
     ///
     /// The limit in nginx is ten.
     static let maxRedirectDepth = 4
@@ -59,7 +59,7 @@ final class NginxImporter {
         return site
     }
 
-    /// Wraps the directives into a server if they are a part of one, as in a file that a server includes.
+    /// Wraps server-level directives, such as those of an included snippet, in a `server` block.
     private static func wrappedInServer(_ directives: [NginxDirective]) -> [NginxDirective] {
         let inner: Set = ["location", "listen", "server_name", "proxy_pass", "return", "if", "rewrite", "try_files"]
         let parts = directives.filter { inner.contains($0.name) }
@@ -137,7 +137,7 @@ final class NginxImporter {
         return directives
     }
 
-    /// Files that are being read, the outermost first.
+    /// The chain of `include` files being expanded, outermost first.
     private var includeStack: [String] = []
 
     /// Resolves an include at its written path, or next to the first input file, which may be a copy.

@@ -12,7 +12,7 @@ struct NginxListen {
     /// Whether IPv4 clients can connect.
     var acceptsIPv4 = true
 
-    /// Reads a `listen`.
+    /// Parses the address and options of a `listen` directive.
     init(_ directive: NginxDirective) {
         let options = directive.arguments.dropFirst()
         isSecure = options.contains("ssl")
@@ -23,7 +23,7 @@ struct NginxListen {
         acceptsIPv4 = !address.hasPrefix("[") || options.contains("ipv6only=off")
     }
 
-    /// The address of a server without a `listen`.
+    /// Creates the default for a `server` without a `listen` directive: port 80.
     init() { (address, port) = Self.parseAddress("80") }
 
     private static func parseAddress(_ text: String) -> (address: String, port: Int?) {

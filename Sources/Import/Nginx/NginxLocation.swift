@@ -54,7 +54,7 @@ struct NginxLocation {
         exposesFiles && !(directive.block ?? []).contains { ["return", "rewrite"].contains($0.name) }
     }
 
-    /// Whether clients can obtain the location's files, possibly by another path: they are not executed or denied.
+    /// Whether the location's files are public, possibly under another path, rather than executed or denied.
     var exposesFiles: Bool {
         !(directive.block ?? []).contains { directive in
             NginxImporter.handlerDirectives.contains(directive.name)

@@ -60,7 +60,7 @@ enum NginxMaps {
             let key = NginxTemplate(scope: scope).template(map.argument)
             return key.flatMap { $0.contains("${") ? $0 : nil }
         }
-        // The path is sufficient if no key includes a query.
+        // `$request_uri` can be reduced to the path if no map entry includes a query string.
         let hasQuery = (map.block ?? []).contains { entry in
             entry.name.hasPrefix("~") ? entry.name.contains("\\?") : entry.name.contains("?")
         }

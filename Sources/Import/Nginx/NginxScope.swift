@@ -49,14 +49,14 @@ struct NginxScope {
         self.generatedMaps = generatedMaps
     }
 
-    /// The scope of a block inside this one.
+    /// Returns the scope for a block nested in the current one.
     func entering(_ block: [NginxDirective]) -> Self {
         var inner = self
         inner.enclosingBlocks.append(block)
         return inner
     }
 
-    /// The scope of the server around this one.
+    /// The scope of the enclosing `server` block.
     var serverScope: Self {
         var outer = self
         outer.enclosingBlocks = Array(enclosingBlocks.prefix(2))
@@ -212,7 +212,7 @@ struct NginxScope {
     ///
     /// Built-in variables are kept.
     ///
-    /// `keepsTables`: Also keeps variables that an Apus map computes.
+    /// `keepsMapVariables`: Also keeps variables that an Apus map computes.
     ///
     /// `depth`: The recursion depth; variables may be cyclic.
     func possibleValues(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [PossibleValue] {

@@ -47,7 +47,7 @@ struct NginxTarget {
     /// Appends the default port if the authority has none.
     static func address(_ authority: String, port: Int) -> String {
         if authority.hasPrefix("unix:") { return authority }
-        // The variable may contain the port, too.
+        // The environment variable may expand to `host:port`, so add the port only to its default value.
         if authority.hasPrefix("${env:"), authority.hasSuffix("|backend}") { return authority.dropLast() + ":\(port)}" }
         let hasPort = authority.last?.isNumber ?? false && authority.contains(#/(\]|^[^:]*):[0-9]+$/#)
         if hasPort || authority.contains("}:") { return authority }

@@ -15,7 +15,7 @@ struct NginxTemplate {
         "http_host": "host", "server_port": "port", "uri": "path", "document_uri": "path", "args": "query",
         "query_string": "query", "request_id": "request_id", "ssl_client_s_dn": "certificate_subject",
     ]
-    /// Further variables that Apus only has in the access log.
+    /// The nginx variables that have an Apus equivalent only in access log formats.
     private static let logVariableNames = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
         "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
@@ -135,7 +135,7 @@ struct NginxTemplate {
             rest = "\(rest.dropLast("$request_uri".count))$uri"
             hasQuery = true
         }
-        // A ? at the end of a rewrite's target leaves the query out.
+        // A trailing `?` in a `rewrite` target drops the original query string.
         if rest.hasSuffix("?") {
             rest.removeLast()
             hasQuery = false

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// The variables that nginx predefines.
 enum NginxVariable {
-    /// The first variable in a text that meets a condition.
+    /// Finds the first `$variable` in a string whose name satisfies the predicate.
     static func first(in text: String, where isWanted: (String) -> Bool) -> (name: String, range: Range<String.Index>)?
     {
         for match in text.matches(of: #/\$(?:\{(\w+)\}|(\w+))/#) {

@@ -92,14 +92,14 @@ struct ValueConversion: Sendable {
     }
     /// An HAProxy duration, in milliseconds by default.
     static let milliseconds = Self { UnitConverter.milliseconds($0.first ?? "").flatMap(UnitConverter.formatted) }
-    /// A size; 0 means no limit.
+    /// Converts a size such as `10m`, where 0 means no limit.
     static let size = Self { words in
         UnitConverter.parseSize(words.first ?? "").map {
             $0 == 0 ? "unlimited" : .text(UnitConverter.formatted(bytes: $0))
         }
     }
 
-    /// A constant, regardless of the arguments.
+    /// A conversion that ignores the arguments and always yields the given value.
     static func always(_ setting: Setting) -> Self { Self { _ in setting } }
 }
 
@@ -162,7 +162,7 @@ enum UnitConverter {
         return number * unit
     }
 
-    /// A size in the largest unit that gives a whole number.
+    /// Formats a byte count in the largest unit that gives a whole number.
     static func formatted(bytes: Int) -> String {
         let units = ["B", "KiB", "MiB", "GiB"]
         var (size, unit) = (bytes, 0)

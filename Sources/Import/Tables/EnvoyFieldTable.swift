@@ -1,6 +1,6 @@
-/// The rule for each field of Envoy's messages.
+/// Specifies how each field of Envoy's configuration messages is imported.
 enum EnvoyFieldTable {
-    /// The rule for a field of a message; nil for one that is not known.
+    /// The import rule for a field of an Envoy message, or nil if the field is unknown.
     static func rule(for field: String, of message: String) -> DirectiveRule? {
         if (handledFields[message] ?? nestedFields[message])?.contains(field) ?? false { return .handled }
         let path = "\(message).\(field)"
@@ -145,7 +145,7 @@ enum EnvoyFieldTable {
         "action.max_stream_duration": .changed(maxDurationAdvice),
         "action.max_grpc_timeout": .changed(maxDurationAdvice),
         "http_connection_manager.request_timeout": .changed("timeouts.body applies to each read of the body"),
-        "action.cluster_header": .returns501("add a map, and pool: \"${map:NAME}\""),
+        "action.cluster_header": .returns501("select the pool with a map: set pool: \"${map:NAME}\""),
         "action.cluster_specifier_plugin": .returns501("add a route for each pool"),
         "action.host_rewrite_header": .notImported("set rewrite.host with a template"),
         "match.dynamic_metadata": .returns501("match on request attributes instead"),
@@ -160,8 +160,8 @@ enum EnvoyFieldTable {
         "http_connection_manager.normalize_path": whenEnabled(pathNormalizationAdvice),
         "http_connection_manager.merge_slashes": whenEnabled(pathNormalizationAdvice),
         "http_connection_manager.path_with_escaped_slashes_action": .changed(pathNormalizationAdvice),
-        "http_connection_manager.add_user_agent": whenEnabled("backends get the client's User-Agent, or none"),
-        "http_connection_manager.server_name": .notImported("set response_headers.set with Server"),
+        "http_connection_manager.add_user_agent": whenEnabled("Apus does not add a missing User-Agent header"),
+        "http_connection_manager.server_name": .notImported("add a Server header in response_headers.set"),
         "http_connection_manager.forward_client_cert_details": .changed(clientCertificateAdvice),
         "http_connection_manager.set_current_client_cert_details": .changed(clientCertificateAdvice),
         "cluster.cluster_type": .notImported("list the backends in the pool"),
@@ -179,7 +179,7 @@ enum EnvoyFieldTable {
         "grpc_web": .notImported("handle gRPC-Web in the backend"), "lua": .denied("scripting is not supported"),
         "wasm": .denied("scripting is not supported"), "golang": .denied("scripting is not supported"),
         "ratelimit": .notImported("set rate_limit"), "fault": .notImported("fault injection is not supported"),
-        "cache": .notImported("Apus has no cache: keep one behind it"),
+        "cache": .notImported("Apus has no cache: put a caching proxy behind Apus"),
         "tap": .notImported("set 'mirror' for the routes"),
         "grpc_stats": .unneeded("metrics already include gRPC calls"),
         "grpc_http1_bridge": .notImported("clients must use gRPC over HTTP/2"),

@@ -6,7 +6,7 @@ extension HAProxyKeywordTable {
     private static let errorPageAdvice = "clients get the default or backend error pages; set error_pages"
     private static let tcpCheckAdvice = "Apus health checks only open a connection"
     private static let responseRulesAdvice = "set response_rules for the routes"
-    private static let cacheAdvice = "Apus has no cache: keep one behind it, such as nginx or Varnish"
+    private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
     private static let dynamicDestinationAdvice = "list the backends in a pool; their names are re-resolved"
 
     private static let environmentAdvice = "set the variables referenced as ${env:…} in the environment of Apus"
@@ -18,9 +18,9 @@ extension HAProxyKeywordTable {
     static let tlsProfileAdvice =
         "Mozilla's intermediate profile is used; set tls.ciphers and tls.minimum_version to change it"
 
-    /// The rule for TLS options.
+    /// The import rule for TLS options.
     ///
-    /// Those that only require TLS 1.2, and those in `besides`, need no action.
+    /// Options that only require TLS 1.2, or are in `alsoIgnoring`, need no action.
     private static func tlsOptionsRule(besides: Set<String>) -> DirectiveRule {
         let usual = besides.union(["ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets"])
         return .byArguments {
@@ -36,7 +36,7 @@ extension HAProxyKeywordTable {
     static let differences: [String: DirectiveRule] = [
         "nbproc": .changed("Apus runs one thread per core; start more instances for more processes"),
         "debug": .changed("set log.level: debug"), "limited-quic": .changed(ValueConversion.http3Advice),
-        "log-steps": .changed("the access log has one line for each request, at its end"),
+        "log-steps": .changed("Apus logs each request once, when it completes"),
         "prealloc-fd": .changed("Apus does not preallocate file descriptors"),
         "option forceclose": .changed("Apus keeps connections alive between requests"),
         "option http-use-htx": .changed("the HTTP parser is not configurable"),
@@ -50,14 +50,14 @@ extension HAProxyKeywordTable {
             ["spoe"].contains(words.first)
                 ? .denied("SPOE is not supported: set forward_auth, or handle this in the backend")
                 : words.first == "trace"
-                    ? .unneeded("it only writes to a log")
+                    ? .unneeded("this filter only writes log output")
                     : words.first == "compression"
                         ? .unneeded("the compression setting is sufficient") : .notImported(bodyFilterAdvice)
         },
         "lua-load": .notImported(scriptingAdvice), "lua-load-per-thread": .notImported(scriptingAdvice),
         "lua-prepend-path": .notImported(scriptingAdvice),
-        "log-format": .notImported("set log.access.format; json includes every field"),
-        "error-log-format": .unneeded("the access log has errors, too"),
+        "log-format": .notImported("set log.access.format; the json format includes every log field"),
+        "error-log-format": .unneeded("errors are included in the access log"),
         "option httpslog": .notImported("set log.access; it includes TLS details"),
         "option mysql-check": .changed(tcpCheckAdvice), "option pgsql-check": .changed(tcpCheckAdvice),
         "option smtpchk": .changed(tcpCheckAdvice), "option ldap-check": .changed(tcpCheckAdvice),
@@ -86,7 +86,7 @@ extension HAProxyKeywordTable {
         "http-request set-dst-port": .notImported(dynamicDestinationAdvice),
         "http-request do-resolve": .notImported(dynamicDestinationAdvice),
         "http-request set-timeout": .notImported("set 'timeouts' for the route"),
-        "http-request early-hint": .notImported("backends may send 103 themselves"),
+        "http-request early-hint": .notImported("send 103 Early Hints from the backend instead"),
         "http-request set-priority-class": .notImported("queued requests are served in arrival order"),
         "http-request set-priority-offset": .notImported("queued requests are served in arrival order"),
         "http-request send-spoe-group": .denied(
@@ -121,7 +121,7 @@ extension HAProxyKeywordTable {
         "harden.reject-privileged-ports.tcp": .notImported("Apus accepts clients from any source port"),
         "hash-balance-factor": .ifFirstArgument(
             ["0"],
-            .unneeded("0 means unbounded"),
+            .unneeded("0 disables bounded-load hashing"),
             else: .changed("Apus keeps a hash key on its backend regardless of load")
         ),
         "http-request set-tos": .notImported(packetMarkingAdvice),
@@ -134,7 +134,7 @@ extension HAProxyKeywordTable {
         "timeout tarpit": .changed("Apus has no tarpit and denies clients immediately"),
         "timeout client-hs": .notImported("set tls.handshakes.timeout"),
         "http-check send-state": .notImported("health checks do not send X-Haproxy-Server-State"),
-        "option persist": .changed("clients of a backend that is down go to another one"),
+        "option persist": .changed("sticky clients fail over when their backend is down"),
         "persist": .notImported("RDP cookies are not supported: set 'sticky'"),
         "http-request disable-l7-retry": .notImported("set retries: off for the routes"),
         "option originalto": .notImported("X-Original-To is forwarded but not added: set request_headers"),
@@ -163,7 +163,7 @@ extension HAProxyKeywordTable {
         ("ssl-load-", .notImported("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(tlsProfileAdvice)),
         ("profiling", .unneeded("only affects profiling")),
-        ("httpclient.", .unneeded("there are no scripts that send requests")),
+        ("httpclient.", .unneeded("Apus has no scripting, so it needs no HTTP client for scripts")),
         ("http-request lua.", .denied(scriptingAdvice)), ("http-response lua.", .notImported(scriptingAdvice)),
         ("http-request sc-", .unneeded("counters are imported with the rules that use them")),
         ("http-response sc-", .unneeded("counters are imported with the rules that use them")),

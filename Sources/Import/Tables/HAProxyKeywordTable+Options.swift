@@ -10,7 +10,7 @@ extension HAProxyKeywordTable {
 
     private static let automaticAdvice = "not configurable; Apus manages this automatically"
     private static let tlsDefaultsAdvice = "TLS follows Mozilla's recommendations, with session resumption"
-    private static let proxyHeaderAdvice = "only the PROXY header of send_proxy: v2 is sent, without extra options"
+    private static let proxyHeaderAdvice = "extra PROXY v2 options are not supported by send_proxy: v2"
     private static let alpnAdvice = "HTTP listeners offer HTTP/2 and HTTP/1.1"
 
     /// The options of `server` and `default-server`.
@@ -52,7 +52,7 @@ extension HAProxyKeywordTable {
             ("check-reuse-pool", false, .changed("health checks do not use pooled connections")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("Apus uses every resolved address")),
             ("init-state", true, .changed("the first health check sets the initial state")),
-            ("hash-key", true, .changed("Apus maps keys to backends differently")),
+            ("hash-key", true, .changed("Apus maps hash keys to backends differently")),
             ("non-stick", false, .changed("sticky sessions also apply to this backend")),
             ("strict-maxconn", false, .changed("max_connections excludes idle connections")),
             (
@@ -78,7 +78,7 @@ extension HAProxyKeywordTable {
         [
             ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .handled),
             ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12 v6only", false, .handled),
-            ("ca-verify-file", true, .changed("clients' certificates are verified by ca-file, or else by this file")),
+            ("ca-verify-file", true, .changed("used to verify client certificates only if ca-file is not set")),
             ("alpn", true, .ifFirstArgument(["h2,http/1.1"], .unneeded(alpnAdvice), else: .changed(alpnAdvice))),
             ("no-alpn", false, .changed(alpnAdvice)), ("npn proto", true, .changed(alpnAdvice)),
             ("ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs", true, .changed(tlsProfileAdvice)),
@@ -96,7 +96,7 @@ extension HAProxyKeywordTable {
             ("tfo defer-accept v4v6", false, .unneeded(automaticAdvice)),
             ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(automaticAdvice)),
             ("ktls quic-force-retry", false, .changed(automaticAdvice)),
-            ("no-strict-sni", false, .changed("only strict-sni on this line makes a listener reject unknown names")),
+            ("no-strict-sni", false, .changed("unknown SNI names are rejected only if the bind has strict-sni")),
             ("gid group uid user mode", true, .notImported(unixSocketAdvice)),
             ("tcp-md5sig", true, .denied("TCP MD5 signatures are not supported")),
             ("interface namespace", true, .denied("listen on the address of that interface")),

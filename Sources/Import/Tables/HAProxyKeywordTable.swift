@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// The rule for each keyword of HAProxy.
+/// Specifies how each HAProxy configuration keyword is imported.
 enum HAProxyKeywordTable {
     /// The first words of two-word keywords.
     static let compoundKeywords: Set<String> = [
@@ -9,7 +9,7 @@ enum HAProxyKeywordTable {
         "http-check", "tcp-check", "compression", "stick",
     ]
 
-    /// The rule for a keyword, such as `timeout server`; nil for one that is not known.
+    /// The import rule for a keyword such as `timeout server`, or nil if the keyword is unknown.
     static func rule(for name: String) -> DirectiveRule? {
         if let rule = rules[name] { return rule }
         return prefixRules.first { name.hasPrefix($0.0) }?.1

@@ -1,7 +1,7 @@
 // nginx directives that are not imported, or that behave differently.
 
 extension NginxDirectiveTable {
-    private static let cacheAdvice = "Apus has no cache: keep one behind it, such as nginx or Varnish"
+    private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
     private static let metricsAdvice = "Apus reports metrics by listener, route and pool at /metrics"
     private static let bandwidthAdvice = "bandwidth limiting is not supported"
@@ -10,9 +10,9 @@ extension NginxDirectiveTable {
     private static let tracingAdvice = "set traces.to to the collector's URL"
     private static let sourceAddressAdvice = "Apus lets the kernel choose the source address"
 
-    /// The rule for a directive that matters only when on.
+    /// Applies the import rule unless the directive is set to `off`.
     ///
-    /// See `whenOff` for the opposite.
+    /// See `ruleWhenOff` for the opposite.
     private static func whenOn(_ rule: DirectiveRule) -> DirectiveRule {
         .ifFirstArgument(["off"], .unneeded("off is the Apus default"), else: rule)
     }
@@ -29,7 +29,7 @@ extension NginxDirectiveTable {
         "ssl_password_file": .notImported("use key files without a passphrase"),
         "proxy_ssl_password_file": .notImported("use key files without a passphrase"),
         "grpc_ssl_password_file": .notImported("use key files without a passphrase"),
-        "keyval": .notImported("add a map with a file, which is read again when it changes"),
+        "keyval": .notImported("use a file-backed map, which is reloaded when the file changes"),
         "proxy_ssl_ciphers": .changed(tlsProfileAdvice),
         "grpc_ssl_ciphers": .changed(tlsProfileAdvice),
         "auth_jwt_claim_set": .notImported("set claim_headers under jwt"),
@@ -48,7 +48,7 @@ extension NginxDirectiveTable {
         ),
         "merge_slashes": whenOff(.changed("route matching always merges slashes")),
         "underscores_in_headers": whenOff(
-            .changed("such headers are forwarded, except variants of headers that are set")
+            .changed("headers with underscores are forwarded, unless they imitate a header that is set")
         ),
         "ignore_invalid_headers": whenOff(.changed("requests with invalid headers get 400")),
         "chunked_transfer_encoding": whenOff(.changed("responses of unknown length are chunked")),
@@ -69,9 +69,9 @@ extension NginxDirectiveTable {
             .notImported("Apus has no WAF, so no request is filtered"),
             else: .denied(wafAdvice)
         ),
-        "ssl_engine": .notImported("keys are read from files, and no engine is used"),
+        "ssl_engine": .notImported("OpenSSL engines are not supported; private keys are read from files"),
         "google_perftools_profiles": .notImported("Apus has no built-in profiler: use perf"),
-        "preread_buffer_size": .changed("a ClientHello is read up to Apus's own limit"),
+        "preread_buffer_size": .changed("Apus uses a built-in size limit for the TLS ClientHello"),
         "keepalive_min_timeout": .changed("on shutdown, connections are closed after one idle second"),
         "status_zone": .changed(metricsAdvice), "status_format": .changed(metricsAdvice),
         "zone_sync": .changed("nodes share limits and sessions once they have a cluster section"),
@@ -85,12 +85,12 @@ extension NginxDirectiveTable {
         "disable_symlinks": whenOn(.changed("symlinks are followed if they stay within the directory")),
         "if_modified_since": .ifFirstArgument(
             ["before"],
-            .unneeded("before is the Apus default"),
-            else: .changed("clients whose copy is as new as the file, or newer, get 304")
+            .unneeded("if_modified_since before is the Apus default"),
+            else: .changed("Apus returns 304 if If-Modified-Since is at or after the file's modification time")
         ),
         "max_ranges": .ifFirstArgument(
             ["1"],
-            .unneeded("one range is supported"),
+            .unneeded("Apus already serves at most one range per request"),
             else: .changed("one range is supported; multi-range requests get the whole file")
         ),
         "max_headers": .notImported("headers are limited by total size: set limits.header_size"),
@@ -121,10 +121,10 @@ extension NginxDirectiveTable {
         "gzip_http_version": .changed(compressionAdvice),
         "gzip_vary": whenOff(.changed("compressible responses always have Vary")),
         "auth_delay": .notImported("auth failures are not delayed: set rate_limit against brute force"),
-        "auth_jwt_key_cache": .changed("keys are refreshed every five minutes"),
+        "auth_jwt_key_cache": .changed("JWT signing keys are refreshed every five minutes"),
         "real_ip_recursive": whenOff(.changed("all trusted proxy addresses are skipped")),
         "proxy_next_upstream_timeout": retryTimeoutRule, "grpc_next_upstream_timeout": retryTimeoutRule,
-        "keyval_zone": .notImported("add a map with a file, which is read again when it changes"),
+        "keyval_zone": .notImported("use a file-backed map, which is reloaded when the file changes"),
         "upstream_conf": .notImported("use the admin API to change backends"),
         "health_check_timeout": .notImported("set health_check.timeout for the pool"),
         "index_redirect": .notImported("index pages are sent without a redirect"),
@@ -146,7 +146,7 @@ extension NginxDirectiveTable {
     )
     private static let ignoreHeadersRule = DirectiveRule.byArguments { words in
         words.contains { $0.lowercased() == "x-accel-redirect" }
-            ? .changed("responses with X-Accel-Redirect become 501 if there is an internal location")
+            ? .changed("X-Accel-Redirect is not ignored: it returns 501 if nginx had an 'internal' location")
             : .unneeded("these headers only affect caching")
     }
     private static let pseudoStreamingAdvice = "pseudo-streaming is not supported; players can use Range requests"
@@ -164,7 +164,7 @@ extension NginxDirectiveTable {
         ("memcached_", .unneeded(nonHTTPBackendAdvice)),
         ("brotli", .notImported("compression: true enables zstd and gzip, but not Brotli")),
         ("zstd", .notImported("compression: true enables both zstd and gzip")),
-        ("session_log", .notImported("the access log has a line for each request, and none for sessions")),
+        ("session_log", .notImported("session logs are not supported; the access log records each request")),
         ("sub_filter", .notImported(bodyFilterAdvice)), ("ssi_", .unneeded(bodyFilterAdvice)),
         ("gunzip_", .unneeded(bodyFilterAdvice)),
         ("addition", .unneeded(bodyFilterAdvice)), ("add_before_body", .notImported(bodyFilterAdvice)),

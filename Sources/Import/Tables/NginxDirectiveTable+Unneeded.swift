@@ -8,7 +8,7 @@ extension NginxDirectiveTable {
     private static let kernelIOReason = "only tunes kernel I/O"
     private static let loggingReason = "relevant events are in the node's log"
     private static let tlsDefaultsReason = "TLS follows Mozilla's recommendations, with session resumption"
-    private static let fileServingReason = "only tunes file serving, which is reported per location"
+    private static let fileServingReason = "only tunes static file serving; see the remarks on each location"
     private static let obsoleteBrowserReason = "only affects obsolete browsers"
     private static let bufferingReason = "responses are streamed, never buffered to disk"
 

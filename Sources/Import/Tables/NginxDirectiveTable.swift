@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-/// The rule for each directive of nginx.
+/// Specifies how each nginx directive is imported.
 enum NginxDirectiveTable {
-    /// The rule for a directive; nil for one that is not known.
+    /// The import rule for an nginx directive, or nil if the directive is unknown.
     static func rule(for name: String) -> DirectiveRule? {
         if let rule = rules[name] { return rule }
-        // A module's many directives share a prefix.
+        // Fall back to a prefix rule, which covers all directives of an nginx module.
         return prefixRules.first { name.hasPrefix($0.0) }?.1
     }
 
@@ -34,11 +34,11 @@ enum NginxDirectiveTable {
         "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
         "proxy_ssl_name", "proxy_ssl_protocols", "grpc_ssl_verify", "grpc_ssl_trusted_certificate",
         "grpc_ssl_certificate", "grpc_ssl_certificate_key", "grpc_ssl_name",
-        // Responses.
+        // Response headers and error pages.
         "add_header", "proxy_hide_header", "grpc_hide_header", "proxy_pass_header", "expires", "charset", "error_page",
         "proxy_intercept_errors", "grpc_intercept_errors", "gzip", "gzip_types", "gzip_min_length", "gzip_comp_level",
         "proxy_redirect", "proxy_cookie_path", "proxy_cookie_domain",
-        // Clients.
+        // Client authentication and access control.
         "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "auth_jwt", "auth_jwt_key_file",
         "auth_jwt_key_request", "auth_jwt_leeway", "valid_referers", "limit_req",
         "limit_req_zone",
@@ -49,7 +49,7 @@ enum NginxDirectiveTable {
         "ssl", "ssl_certificate", "ssl_certificate_key", "ssl_protocols", "ssl_client_certificate",
         "ssl_trusted_certificate", "ssl_verify_client", "ssl_crl", "ssl_reject_handshake", "ssl_preread",
         "ssl_verify_depth", "proxy_ssl_verify_depth", "grpc_ssl_verify_depth",
-        // The node.
+        // Process-wide logging and DNS settings.
         "access_log", "log_format", "resolver",
     ]
 
@@ -102,9 +102,9 @@ enum NginxDirectiveTable {
         $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, ValueConversion.maxAttempts))") : nil }
     }
 
-    /// The total size of all buffers.
+    /// Converts `large_client_header_buffers` to a total header size limit.
     ///
-    /// Both programs default to 32 KiB.
+    /// nginx and Apus both default to 32 KiB.
     private static let headerSizeConversion = ValueConversion { words in
         guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = UnitConverter.parseSize(words[1])
         else {
@@ -134,7 +134,7 @@ enum NginxDirectiveTable {
         "queue": .mappedKey(.pool, "queue.limit", .number),
         "ntlm": .changed("in all pools, an authenticated connection is pinned to its client"),
         "resolver": .handled, "resolver_timeout": .handled,
-        "max_fails": .notImported("move it to each server line and import again"),
+        "max_fails": .notImported("move max_fails to each server line and import again"),
         "check": .notImported("add a health_check for the pool"),
     ]
 }

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// The order in which keys are written.
+/// The order of YAML keys in the generated configuration.
 enum YAMLKeyOrder {
     private static let keys = [
         // Listeners.

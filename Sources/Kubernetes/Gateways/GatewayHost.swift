@@ -1,6 +1,6 @@
 /// The hostname of a Gateway listener or route: exact, wildcard, or empty to match all hosts.
 struct GatewayHost: Hashable, Comparable, Sendable {
-    /// Empty for all hosts.
+    /// The hostname, such as `*.example.com`, or an empty string to match all hosts.
     let text: String
 
     init(_ text: String?) { self.text = text ?? "" }

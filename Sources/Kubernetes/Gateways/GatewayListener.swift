@@ -16,7 +16,7 @@ struct GatewayListener {
     private var conflict: GatewayError?
     private var routeKindError: GatewayError?
     private var certificateError: GatewayError?
-    /// The origins of the attached routes.
+    /// Identifies the routes attached to this listener, by their `origin` strings.
     var attachedRoutes: Set<String> = []
 
     /// Validates a listener and checks for conflicts within its Gateway.

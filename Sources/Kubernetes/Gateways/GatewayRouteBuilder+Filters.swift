@@ -46,7 +46,7 @@ extension GatewayRouteBuilder {
         return rule
     }
 
-    /// Rejects a string that Apus would expand as a template, because values from objects must stay literal.
+    /// Rejects a string that Apus would expand as a template, because values from Kubernetes objects must stay literal.
     private static func requireLiteral(_ text: String?) throws(GatewayError) {
         guard let text, Template(text).hasVariables else { return }
         throw .unsupported("values must not contain ${} variables")
@@ -113,9 +113,9 @@ extension GatewayRouteBuilder {
         ]
     }
 
-    /// Translates timeouts.
+    /// Translates a rule's timeouts.
     ///
-    /// The shorter of the two limits the wait for the response to start.
+    /// The shorter of `request` and `backendRequest` becomes the response header timeout.
     private static func timeouts(_ spec: RouteSpec.Timeouts) throws(GatewayError) -> Setting? {
         var limits: [Int] = []
         for text in [spec.request, spec.backendRequest].compactMap(\.self) {
@@ -134,7 +134,7 @@ extension GatewayRouteBuilder {
     private static func applyCORS(_ spec: RouteSpec.CORS, in rule: inout Rule) {
         guard let origins = spec.allowOrigins, !origins.isEmpty else { return }
         var cors = Settings()
-        // Without a list, Apus allows everything, but Gateway API allows only CORS-safelisted values.
+        // If a CORS list is omitted, Apus allows any value, but Gateway API allows only the CORS-safelisted ones.
         func add(_ key: String, _ named: [String]?, otherwise usual: [String]) {
             let names = named.flatMap { $0.isEmpty ? nil : $0 } ?? usual
             if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// Translates the matches of a rule.
 extension GatewayRouteBuilder {
-    /// The keys of `match`, without the hosts.
+    /// Translates a Gateway API match into a route's `match` settings, excluding hostnames.
     func conditions(of spec: RouteSpec.Match) throws(GatewayError) -> Settings {
         var match = Settings()
         if case .call(let call) = spec.method {
@@ -17,7 +17,7 @@ extension GatewayRouteBuilder {
         for (key, comparisons) in [("headers", spec.headers), ("query", spec.queryParams)] {
             for comparison in comparisons ?? [] {
                 let name = key == "headers" ? comparison.name?.lowercased() ?? "" : comparison.name ?? ""
-                // If a name has several conditions, the first wins.
+                // If a header or query parameter is matched more than once, only the first condition applies.
                 guard match[[key, name]] == nil else { continue }
                 let test = try Self.isRegex(comparison.type) ? "regex" : "exact"
                 match[[key, name, test]] = .text(comparison.value ?? "")

@@ -10,7 +10,7 @@ struct GatewayServices {
     static let templateLabel = ObjectMetadata.apusLabelPrefix + "gateways-of"
     /// The label with a hash of the written Service, because nodes decode only part of it.
     private static let digestLabel = ObjectMetadata.apusLabelPrefix + "digest"
-    /// The delay before resending a request that had no effect.
+    /// The delay before repeating a Service write that had no effect.
     private static let resendInterval = Duration.seconds(5)
 
     private let settings: GatewaySettings
@@ -68,7 +68,7 @@ struct GatewayServices {
         var wanted: [Int: Int] = [:]
         for port in ports.sorted() { wanted[port] = present[port] ?? allocatePort(for: "\(name) \(port)") }
         guard wanted.count == ports.count else {
-            return GatewayError("NoResources", "all \(settings.ports.count) ports of the nodes are in use")
+            return GatewayError("NoResources", "all \(settings.ports.count) target ports for Gateways are in use")
         }
         queueServiceWrite(name, wanted, for: gateway, like: template)
         guard ports.allSatisfy({ present[$0] != nil }) else {

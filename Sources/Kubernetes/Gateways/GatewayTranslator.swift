@@ -6,6 +6,8 @@ import ApusConfiguration
 struct GatewayTranslator: Sendable {
     struct Outcome {
         var config = TranslatedConfig()
+        /// The pending writes to the API server.
+        ///
         /// See ``KubernetesTranslation/writes``.
         var writes: [any PendingWrite] = []
     }

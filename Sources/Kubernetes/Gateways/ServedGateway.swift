@@ -18,7 +18,7 @@ final class ServedGateway {
     /// A route's attachment to one listener.
     struct Attachment {
         fileprivate var listenerIndex: Int
-        /// Nil while the listener is not serving.
+        /// The Gateway port of the listener, or nil while the listener is not serving.
         var port: Port?
         /// The route's hostnames that this listener handles.
         var hosts: [GatewayHost]
@@ -195,7 +195,7 @@ final class ServedGateway {
             rejection != nil || refused.isEmpty
             ? StatusCondition("Accepted", unless: rejection)
             : StatusCondition("Accepted", isTrue: refused.count < listeners.count, partial)
-        let invalid = rejection?.message ?? (listeners.contains(where: \.canServe) ? nil : "no listener can serve")
+        let invalid = rejection?.message ?? (listeners.contains(where: \.canServe) ? nil : "the Gateway has no valid listener")
         let unusable = invalid.map { GatewayError("Invalid", $0) }
         return GatewayStatus(
             addresses: addresses.prefix(16).map {

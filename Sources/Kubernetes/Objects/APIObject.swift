@@ -2,16 +2,16 @@ import FoundationEssentials
 
 /// A Kubernetes object, reduced to the fields that Apus reads.
 ///
-/// It uses the API server's encoding, so that members can forward it.
+/// It uses the API server's JSON encoding, so that Apus cluster members can send it to each other.
 protocol APIObject: Codable, Equatable, Sendable {
     /// The group, version and resource name in API paths, such as `("api/v1", "services")`.
     static var resource: (group: String, name: String) { get }
-    /// The table that stores objects of this kind by ``ObjectMetadata/key``.
+    /// The key path of the dictionary that caches objects of this kind by `namespace/name`.
     static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { get }
 
     var metadata: ObjectMetadata { get }
 
-    /// Records the work needed after an object is added, updated or deleted.
+    /// Marks what must be translated again after an object is added, updated or deleted.
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects)
 }
 
@@ -36,11 +36,15 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     var namespace: String?
     var uid: String?
     var generation: Int?
-    /// RFC 3339 in UTC.
+    /// The creation time as an RFC 3339 timestamp in UTC.
     var creationTimestamp: String?
-    /// Only annotations for Ingress controllers, because others may contain full copies of the object.
+    /// The annotations that Ingress controllers read.
+    ///
+    /// Others are dropped, because they may contain full copies of the object.
     var annotations: [String: String]?
-    /// Only ``serviceLabel`` and Apus labels, except that a Namespace keeps all labels.
+    /// The ``serviceNameLabel`` and Apus labels.
+    ///
+    /// Other labels are dropped, except on a Namespace.
     var labels: [String: String]?
 
     private enum CodingKeys: String, CodingKey {
@@ -53,7 +57,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     /// The namespace, or `default` if it is unset.
     var effectiveNamespace: String { namespace ?? "default" }
 
-    /// A sort key: oldest first, with ties broken by key.
+    /// Sorts objects oldest first, with ties broken by `namespace/name`.
     var creationOrder: (String, String) { (creationTimestamp ?? "", key) }
 
     /// The creation time in Unix seconds.
@@ -68,7 +72,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
         name = try fields.decode(String.self, forKey: .name)
         namespace = try fields.decodeIfPresent(String.self, forKey: .namespace)
         uid = try fields.decodeIfPresent(String.self, forKey: .uid)
-        // The manifest review passes the generation as a string and does not need it.
+        // Ignore a non-integer generation: ``IngressReview`` encodes it as a string and does not need it.
         generation = try? fields.decodeIfPresent(Int.self, forKey: .generation)
         creationTimestamp = try fields.decodeIfPresent(String.self, forKey: .creationTimestamp)
         let all = try fields.decodeIfPresent([String: String].self, forKey: .annotations)
@@ -86,7 +90,7 @@ struct ObjectChanges: Equatable, Sendable {
     /// Whether every Ingress and Gateway API object must be translated again.
     var affectsAll = false
     var affectsGateways = false
-    /// The keys of added, updated or deleted objects.
+    /// The `namespace/name` of each added, updated or deleted Ingress.
     var ingresses: Set<String> = []
     var services: Set<String> = []
     var secrets: Set<String> = []
@@ -112,13 +116,13 @@ struct KubernetesObjects: Sendable {
     var httpRoutes: [String: GatewayObject<HTTPRoute>] = [:]
     var grpcRoutes: [String: GatewayObject<GRPCRoute>] = [:]
     var referenceGrants: [String: ReferenceGrant] = [:]
-    /// EndpointSlice keys by Service key.
+    /// The EndpointSlices of each Service, both identified by `namespace/name`.
     var slicesByService: [String: Set<String>] = [:]
     var changes = ObjectChanges()
-    /// Keys of the Services whose backends may have changed.
+    /// The `namespace/name` of each Service whose backends may have changed.
     var changedServices: Set<String> = []
 
-    /// The changes since the last call.
+    /// Returns and clears the object changes recorded since the last call.
     mutating func takeChanges() -> ObjectChanges {
         defer { changes = ObjectChanges() }
         return changes

@@ -19,7 +19,7 @@ struct ServiceObject: APIObject {
         var externalIPs: [String]?
         var externalName: String?
         var ipFamilies: [String]?
-        // Gateway Services copy these fields from the template.
+        // The Services that Apus creates for Gateways copy these fields from the template Service.
         var selector: [String: String]?
         var ipFamilyPolicy: String?
         var externalTrafficPolicy: String?
@@ -77,7 +77,7 @@ struct NamedPort: Codable, Equatable {
     var port: Int?
     var `protocol`: String?
     var appProtocol: String?
-    /// Nil for a named target port.
+    /// The numeric target port, or nil if the Service refers to it by name.
     var targetPort: Int?
 
     private enum CodingKeys: String, CodingKey { case name, port, `protocol`, appProtocol, targetPort }
@@ -135,7 +135,7 @@ struct EndpointSlice: APIObject {
         private enum CodingKeys: String, CodingKey { case name }
     }
 
-    /// The key of the owning Service.
+    /// The `namespace/name` of the Service that owns this EndpointSlice.
     private var service: String? {
         metadata.labels?[ObjectMetadata.serviceLabel].map { "\(metadata.namespace ?? "")/\($0)" }
     }

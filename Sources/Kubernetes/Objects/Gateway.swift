@@ -38,7 +38,7 @@ enum Gateway: GatewayKind {
     }
 
     struct GatewayTLSConfig: Codable, Equatable {
-        /// Client certificate validation.
+        /// Set if the Gateway configures client certificate validation, which Apus does not support.
         var frontend: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey { case frontend }
@@ -57,7 +57,7 @@ enum Gateway: GatewayKind {
 
     struct TLS: Codable, Equatable {
         var certificateRefs: [ObjectReference]?
-        /// Client certificate validation before Gateway API 1.4.
+        /// Set if the listener configures client certificate validation in the form used before Gateway API 1.4.
         var frontendValidation: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey { case certificateRefs, frontendValidation }

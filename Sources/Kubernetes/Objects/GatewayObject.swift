@@ -26,7 +26,7 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     var status: Kind.Status?
     /// The `resourceVersion`, which guards status writes against conflicts.
     ///
-    /// Nil if copied from a member.
+    /// Nil if the object was copied from another Apus cluster member.
     var version: String?
 
     /// Identifies the object in messages, such as `httproute shop/web`.

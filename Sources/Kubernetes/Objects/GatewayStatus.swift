@@ -71,7 +71,7 @@ struct GatewayClassStatus: GatewayAPIStatus {
     func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
         var next = self
         next.conditions = stamp.conditions(conditions ?? [], replacing: current?.conditions)
-        // Older releases of Gateway API drop the features.
+        // Older Gateway API CRDs discard `supportedFeatures`, so its absence does not count as a change.
         let hasFeatures = current?.supportedFeatures ?? supportedFeatures == supportedFeatures
         return next.conditions == current?.conditions && hasFeatures ? nil : next
     }

@@ -46,7 +46,7 @@ struct Ingress: APIObject {
     }
 
     struct Backend: Codable, Equatable {
-        /// Nil for a resource backend.
+        /// The backend Service, or nil if the backend references another kind of resource.
         var service: Service?
 
         private enum CodingKeys: String, CodingKey { case service }

@@ -31,6 +31,8 @@ struct ReferenceGrant: APIObject {
     struct Target: Codable, Equatable {
         var group: String
         var kind: String
+        /// The name of the object that may be referenced.
+        ///
         /// Nil allows all objects of the kind.
         var name: String?
 
@@ -47,7 +49,7 @@ struct ReferenceGrantIndex {
         grants = Dictionary(grouping: objects.referenceGrants.values, by: \.metadata.namespace)
     }
 
-    /// The key of the referenced Secret or Service, which need not exist.
+    /// The `namespace/name` of the referenced Secret or Service, which need not exist.
     ///
     /// Throws if the reference is not permitted.
     func key(of reference: ObjectReference, to kind: String, from referrerKind: String, in localNamespace: String)

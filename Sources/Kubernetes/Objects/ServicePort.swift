@@ -2,18 +2,18 @@ import ApusConfiguration
 
 /// A port of a Service, whose endpoints are the backends of pools.
 struct ServicePort: Hashable, Sendable {
-    /// `NAMESPACE/NAME`.
+    /// The Service's `namespace/name`.
     var service: String
     var port: Ingress.Port
     /// Whether the cluster IP is the only backend, as service meshes require.
     var usesClusterIP = false
-    /// The key of a Service whose first port gets the requests while this one has no backends.
+    /// The `namespace/name` of a fallback Service, whose first port is used while the primary Service has no endpoints.
     var fallback: String?
 
-    /// The keys of the Services that provide the backends.
+    /// The `namespace/name` of the Service and of its fallback, if any.
     var services: [String] { fallback.map { [service, $0] } ?? [service] }
 
-    /// The name of the backend list.
+    /// The name under which this port's endpoints are supplied to service discovery.
     var name: String { "\(service):\(port.text)\(usesClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
 
     /// The current backends, or the fallback's if there are none.
@@ -38,7 +38,7 @@ struct ServicePort: Hashable, Sendable {
         if usesClusterIP, let address = object.spec.clusterIP, address != "None", let number = named.port {
             return [Self.backend(.ip(address, port: number))]
         }
-        // A pod with two addresses is one backend.
+        // Use only the Service's primary IP family, so that a dual-stack pod becomes one backend.
         let family = object.spec.ipFamilies?.first ?? "IPv4"
         let all = (objects.slicesByService[service] ?? []).compactMap { objects.endpointSlices[$0] }
         let slices = all.contains { $0.addressType == family } ? all.filter { $0.addressType == family } : all
@@ -54,7 +54,7 @@ struct ServicePort: Hashable, Sendable {
                 var backend = Self.backend(.ip(address, port: number))
                 backend.backup = isReady && state?.terminating != true ? nil : 1
                 backend.zone = endpoint.hints?.forZones?.first?.name ?? endpoint.zone
-                // While an endpoint moves between slices, both have it.
+                // Deduplicate: an endpoint that is moving between EndpointSlices appears in both.
                 if found[backend.name] == nil || backend.backup != nil { found[backend.name] = backend }
             }
         }

@@ -27,9 +27,9 @@ struct IngressReporter {
 
     init(_ source: KubernetesSource) { self.source = source }
 
-    /// The writes to send now.
+    /// The status and event writes that are due now.
     ///
-    /// `served` has the keys of the served Ingresses.
+    /// `served` has the `namespace/name` of each served Ingress.
     mutating func dueWrites(
         served: [String],
         writes: [any PendingWrite],
@@ -56,7 +56,7 @@ struct IngressReporter {
         do throws(APIFailure) {
             try await server.write(report.method, report.path, report.body)
         } catch {
-            // The object has gone, or another member has sent the same event.
+            // Not an error: the object was deleted (404), or another cluster member already created the event (409).
             if error.status == 404 || error.status == 409 { return nil }
             nextSendTimes[report.id] = .now + Self.retryInterval
             return error
@@ -104,7 +104,7 @@ struct IngressReporter {
         }
     }
 
-    /// The object that an origin names, with its group and kind.
+    /// Looks up the Kubernetes object that a diagnostic's origin refers to, with its API group and kind.
     private static func object(_ origin: String, in objects: KubernetesObjects) -> (
         ObjectMetadata?, version: String, kind: String
     ) {

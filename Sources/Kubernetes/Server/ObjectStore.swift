@@ -3,7 +3,7 @@ import Synchronization
 /// A thread-safe cache of Kubernetes objects, with the sync state of each kind.
 final class ObjectStore: Sendable {
     private struct SyncState {
-        /// Whether the kind was ever listed, from the API server or a member.
+        /// Whether this resource kind was ever loaded, from the API server or from another cluster member.
         var wasSynced = false
         /// Whether the objects were copied from another member.
         var isCopied = false

@@ -3,7 +3,7 @@ import Base
 import FoundationEssentials
 import Synchronization
 
-/// Keeps the objects of one kind up to date.
+/// Keeps the cached Kubernetes objects of one resource kind up to date by list and watch.
 protocol ResourceWatch: Sendable {
     /// The resource name in API paths.
     var name: String { get }
@@ -14,7 +14,7 @@ protocol ResourceWatch: Sendable {
     func list(from server: KubernetesClient) async throws(APIFailure) -> String?
     /// Lists and watches until cancelled, retrying after any error.
     func run(_ server: KubernetesClient) async
-    /// A page of objects for another member, starting after `key`.
+    /// Encodes one page of cached objects for another cluster member, starting after the object named `key`.
     func encodePage(after key: String) -> [UInt8]?
     /// Copies all objects from a member, page by page.
     ///
@@ -25,11 +25,11 @@ protocol ResourceWatch: Sendable {
 struct ObjectWatch<Object: APIObject>: ResourceWatch {
     /// The maximum number of objects per list response.
     private static var listLimit: Int { 500 }
-    /// The target size in bytes of a page for a member.
+    /// The target size in bytes of a page of objects sent to another cluster member.
     ///
     /// Gossip carries up to 4 MiB.
     private static var pageSize: Int { 256 << 10 }
-    /// The longest time between two attempts.
+    /// The maximum delay before a failed list or watch is retried.
     private static var maxBackoff: Duration { .seconds(8) }
 
     let store: ObjectStore
@@ -101,7 +101,8 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         while !Task.isCancelled {
             let began = ContinuousClock.now
             do throws(APIFailure) {
-                // Relist after a copy: replaying older changes would overwrite the member's data.
+                // Relist if the objects were copied from another member: resuming the watch would overwrite them with
+                // older changes.
                 if version == nil || store.isCopied(name) { version = try await list(from: server) }
                 if version != nil { try await watch(server, from: &version) }
             } catch let failure where isRejection(failure) {
@@ -238,7 +239,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
 extension KubernetesSource {
     /// Creates a watch for each required kind.
     func watches(into store: ObjectStore) -> [any ResourceWatch] {
-        // These kinds of Secrets are many or large, and no Ingress can use them.
+        // Exclude these Secret types: they are numerous or large, and no Ingress can use them.
         let useless = ["helm.sh/release.v1", "kubernetes.io/service-account-token", "kubernetes.io/dockerconfigjson"]
         let secrets = ["fieldSelector": useless.map { "type!=\($0)" }.joined(separator: ",")]
         var watches: [any ResourceWatch] = [

@@ -9,7 +9,7 @@ enum AnnotationTable {
         ///
         /// The string describes the actual behavior.
         case ignored(String)
-        /// Ignored if `false` or `off`.
+        /// The annotation is ignored if it is `false` or `off`.
         ///
         /// Other values match the behavior of Apus.
         case ignoredIfOff(String)
@@ -80,7 +80,7 @@ enum AnnotationTable {
         ("auth-method", .ignored("the auth service is called with GET")),
         ("auth-always-set-cookie", .ignored("the auth service's cookies are sent with every response")),
         ("auth-request-redirect auth-signin-redirect-param", .ignored("the return URL is passed in the rd parameter")),
-        ("enable-custom-http-errors", .ignored("custom-http-errors names the statuses that are replaced")),
+        ("enable-custom-http-errors", .ignored("list the statuses to intercept in custom-http-errors")),
         ("custom-headers", .ignored("these headers are not set; use more_set_headers in configuration-snippet")),
         ("limit-rate limit-rate-after", .ignored("response bandwidth is not limited")),
         ("mirror-host", .ignored("mirrored requests keep the original Host")),
@@ -89,14 +89,14 @@ enum AnnotationTable {
         ("proxy-ssl-ciphers", .ignored("the default cipher suites are used")),
         ("ssl-ciphers", .ignored("the listener's cipher suites are used")),
         ("session-cookie-conditional-samesite-none", .ignored("all browsers get the same cookie")),
-        ("upstream-hash-by-subset upstream-hash-by-subset-size", .ignored("each key maps to one backend")),
+        ("upstream-hash-by-subset upstream-hash-by-subset-size", .ignored("each hash key maps to one backend")),
         ("enable-access-log", .ignoredIfOff("logging is configured in the log section")),
         (
             """
             opentelemetry-operation-name opentelemetry-trust-incoming-span enable-opentracing opentracing-trust-incoming-span
             """, .ignored("tracing is configured in the traces section")
         ),
-        ("stream-snippet", .ignored("TCP and UDP need listeners in the node's own configuration")),
+        ("stream-snippet", .ignored("TCP and UDP need listeners in apus.yaml")),
         (
             "enable-modsecurity modsecurity-snippet",
             .failsClosed("Apus has no ModSecurity; remove the annotation if the site can run without it")

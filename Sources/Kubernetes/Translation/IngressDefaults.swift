@@ -4,23 +4,23 @@ import Import
 
 /// The defaults for all Ingresses from the ingress-nginx ConfigMap.
 struct IngressDefaults: Equatable, Sendable {
-    /// Keys that provide the default for the annotation of the same name.
+    /// ConfigMap keys that provide the default for the annotation of the same name.
     private static let annotationDefaultKeys: Set<String> = [
         "proxy-body-size", "proxy-connect-timeout", "proxy-read-timeout", "proxy-send-timeout",
         "proxy-request-buffering",
         "proxy-next-upstream", "proxy-next-upstream-tries", "ssl-redirect", "force-ssl-redirect", "load-balance",
         "whitelist-source-range", "denylist-source-range", "service-upstream",
     ]
-    /// Other keys that the translation of each Ingress reads.
+    /// ConfigMap keys that apply to every Ingress and have no matching annotation.
     private static let globalKeys: Set<String> = [
         "hsts", "hsts-max-age", "hsts-include-subdomains", "hsts-preload", "http-redirect-code", "hide-headers",
         "use-gzip", "global-auth-url", "global-auth-signin", "global-auth-response-headers", "block-cidrs",
     ]
-    /// Keys about the proxies in front of the node.
+    /// ConfigMap keys that configure trusted downstream proxies.
     private static let trustedProxyKeys: Set<String> = [
         "use-forwarded-headers", "enable-real-ip", "use-proxy-protocol", "proxy-real-ip-cidr",
     ]
-    /// Keys that are safe to ignore.
+    /// ConfigMap keys that Apus ignores without a warning.
     private static let ignoredKeys: Set<String> = [
         "allow-snippet-annotations", "annotations-risk-level", "strict-validate-path-type",
         "compute-full-forwarded-for",
@@ -31,7 +31,7 @@ struct IngressDefaults: Equatable, Sendable {
     private static let unsupportedAccessKeys: Set<String> = [
         "enable-modsecurity", "block-user-agents", "block-referers", "global-auth-snippet",
     ]
-    /// The equivalent apus.yaml setting for each key.
+    /// The equivalent apus.yaml setting for each ConfigMap key, suggested in warnings.
     private static let equivalentSettings = [
         "ssl-protocols": "tls.minimum_version of the listener", "ssl-ciphers": "tls.ciphers of the listener",
         "keep-alive": "timeouts.idle of the listener", "use-http2": "http2 of the listener",
@@ -39,9 +39,9 @@ struct IngressDefaults: Equatable, Sendable {
         "disable-access-log": "log.access", "error-log-level": "log.level", "enable-opentelemetry": "traces",
     ]
 
-    /// The keys that the translation of an Ingress reads.
+    /// The ConfigMap entries that affect the translation of an Ingress.
     private(set) var values: [String: String] = [:]
-    /// An unsupported key that restricts access to all sites, if any.
+    /// A ConfigMap key that restricts access to all Ingresses and that Apus cannot apply, if any.
     private(set) var unsupportedAccessKey: String?
 
     init() {}

@@ -2,7 +2,7 @@ import Base
 
 /// The non-canary Ingresses that share a host, and their combined settings.
 struct IngressHost: Sendable {
-    /// An Ingress's claim on the host.
+    /// Records that an Ingress uses the hostname, in a rule or as an alias.
     struct Claim: Comparable {
         let served: ServedIngress
         /// Whether the claim comes from an annotation instead of a rule.
@@ -15,7 +15,7 @@ struct IngressHost: Sendable {
             hasRootPath = served.paths.contains { $0.host == (isAlias ? served.hosts[0] : host) && $0.isRoot }
         }
 
-        /// Rules precede aliases, regardless of age.
+        /// Orders claims from Ingress rules before those from alias annotations, regardless of age.
         static func < (one: Self, other: Self) -> Bool {
             one.isAlias == other.isAlias ? one.served.isOlder(than: other.served) : other.isAlias
         }
@@ -23,20 +23,23 @@ struct IngressHost: Sendable {
 
     /// The host-wide settings.
     struct Summary: Equatable {
-        /// The first permitted claim, if any.
+        /// The highest-precedence Ingress that is allowed to use the host, if any.
         var firstClaim: Claim?
         /// The namespace that controls host-wide settings: that of the first claim, or of an exclusive wildcard.
         var ownerNamespace: String?
-        /// The owner's oldest Ingresses with `tls`, with an unsupported host-wide restriction, and with a
-        /// `defaultBackend`.
+        /// The oldest Ingress in the owning namespace that has `tls` for the host.
         var tlsIngress: ServedIngress?
+        /// The oldest Ingress in the owning namespace with an unsupported host-wide access restriction.
         var disabledBy: ServedIngress?
+        /// The oldest Ingress in the owning namespace that has a `defaultBackend`.
         var defaultBackendIngress: ServedIngress?
         /// The namespaces whose Ingresses turn the host's paths into regexes.
         var regexNamespaces: Set<String> = []
         var hasRootPath = false
 
-        /// Only the details that affect one Ingress, so that a change retranslates few Ingresses.
+        /// The host's state as it affects one Ingress.
+        ///
+        /// It omits everything else, so that a change retranslates few Ingresses.
         func hostInfo(for served: ServedIngress, hasTLS: Bool) -> IngressHostInfo {
             IngressHostInfo(
                 isOldest: firstClaim?.served.key == served.key,
@@ -97,16 +100,19 @@ struct IngressHostInfo: Equatable, Sendable {
     var isOldest: Bool
     /// The namespace that claimed the host first, if that overrides this Ingress's `tls`.
     var tlsOwner: String?
-    /// Whether any Ingress has `tls` for the host, and whether this one provides the certificate.
+    /// Whether any Ingress configures `tls` for the host.
     var isSecured: Bool
+    /// Whether this Ingress provides the certificate for the host.
     var hasCertificate: Bool
-    /// The key of an Ingress whose restriction of the whole host cannot be applied.
+    /// The `namespace/name` of an Ingress whose unsupported host-wide access restriction disables the host.
     var disabledBy: String?
-    /// Whether any Ingress has a `defaultBackend`, and whether this one's is used.
+    /// Whether any Ingress on the host has a `defaultBackend`.
     var hasFallback: Bool
+    /// Whether the host uses the `defaultBackend` of this Ingress.
     var isFallback: Bool
-    /// Whether any Ingress enables regex paths, and whether one in this namespace does.
+    /// Whether any Ingress on the host enables regex paths.
     var usesRegex: Bool
+    /// Whether an Ingress on the host in the same namespace enables regex paths.
     var namespaceUsesRegex: Bool
     /// Whether the host has a catch-all path.
     var hasRootPath: Bool

@@ -3,7 +3,7 @@ import Base
 
 /// Indexes Ingresses by host and path, to find how they interact and which ones a change affects.
 struct IngressHostIndex: Sendable {
-    /// A host with an Ingress path, or with a URL's path and query.
+    /// A lookup key made of a hostname and either an Ingress path or an auth URL's path and query.
     private struct HostPath: Hashable {
         let host: String
         let path: String
@@ -18,7 +18,7 @@ struct IngressHostIndex: Sendable {
     /// The primary and canary Ingresses for each path, oldest first.
     private var primariesByPath: [HostPath: [ServedIngress]] = [:]
     private var canaries: [HostPath: [ServedIngress]] = [:]
-    /// The keys of the Ingresses that use an auth URL, by its host and then its target.
+    /// The `namespace/name` of the Ingresses that use each `auth-url`, by the URL's host and then its path and query.
     private var authURLUsers: [String: [String: Set<String>]] = [:]
     /// The hosts that changed since the last ``recompute()``.
     private var changedHosts: Set<String> = []
@@ -68,7 +68,7 @@ struct IngressHostIndex: Sendable {
         if authURLUsers[url.host]?.isEmpty == true { authURLUsers[url.host] = nil }
     }
 
-    /// The keys of an Ingress's canaries or primaries, and of Ingresses whose auth URL it serves.
+    /// The `namespace/name` of the Ingress's canaries or primaries, and of Ingresses whose `auth-url` it serves.
     func relatedIngresses(of served: ServedIngress) -> [String] {
         Self.hostPaths(of: served).flatMap { hostPath in
             let asking = (authURLUsers[hostPath.host] ?? [:]).filter { target, _ in

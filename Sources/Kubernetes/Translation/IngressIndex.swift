@@ -1,12 +1,12 @@
 /// Finds the Ingresses whose translation depends on a Service or a Secret.
 struct IngressIndex: Sendable {
-    /// A Service or Secret, identified by key.
+    /// A Service or Secret, identified by `namespace/name`.
     enum Dependency: Hashable, Sendable {
         case service(String)
         case secret(String)
     }
 
-    /// The keys of the Ingresses that use each dependency.
+    /// The `namespace/name` of the Ingresses that reference each Service or Secret.
     private var dependents: [Dependency: Set<String>] = [:]
     /// How many Ingresses have routes for a wildcard or for all hosts.
     private var wildcardCount = 0
@@ -27,7 +27,7 @@ struct IngressIndex: Sendable {
         if served.hasWildcardRoutes { wildcardCount -= 1 }
     }
 
-    /// Keys of the Ingresses that depend on any of these.
+    /// The `namespace/name` of each Ingress that references any of the given Services or Secrets.
     func keys(of subjects: some Sequence<Dependency>) -> Set<String> {
         Set(subjects).reduce(into: []) { keys, subject in keys.formUnion(dependents[subject] ?? []) }
     }

@@ -4,9 +4,11 @@ import FoundationEssentials
 /// Checks Ingress manifests offline for features that Apus does not support.
 package struct IngressReview {
     package struct Finding: Equatable {
-        /// `NAMESPACE/NAME`.
+        /// The Ingress's `namespace/name`.
         package var name: String
-        /// Empty if the Ingress is fully supported.
+        /// The Ingress's errors and warnings.
+        ///
+        /// Empty if it is fully supported.
         package var diagnostics: [FragmentError]
     }
 

@@ -4,11 +4,11 @@ import Import
 
 /// The access rules and rate limits of an Ingress.
 struct IngressAccess {
-    /// The denied networks.
+    /// The client networks from `denylist-source-range`.
     var deniedNetworks: [Setting] = []
-    /// The only networks allowed.
+    /// The client networks from `allowlist-source-range`.
     ///
-    /// Empty for no restriction.
+    /// Empty allows all clients.
     var allowedNetworks: [Setting] = []
     /// The route's authentication setting.
     var auth = Settings()
@@ -225,7 +225,7 @@ extension IngressRouteBuilder {
         return limits
     }
 
-    /// The limit that ingress-nginx counted in memcached.
+    /// The rate limit from the `global-rate-limit` annotations, which ingress-nginx counted in memcached.
     private var globalLimit: Settings? {
         guard let count = annotations.integer("global-rate-limit", in: 1...1_000_000) else { return nil }
         let window = annotations["global-rate-limit-window"]?.wholeMatch(of: #/[0-9]{1,5}[smh]/#)

@@ -115,7 +115,7 @@ extension IngressRouteBuilder {
             guard let snippet = annotations[name].flatMap(NginxFragment.snippet) else { continue }
             headers.addMissingEntries(from: snippet.responseHeaders)
             if !snippet.unsupportedDirectives.isEmpty, !snippet.restrictsAccess {
-                annotations.warn(name, "has no effect with \(snippet.unsupportedDirectives.joined(separator: ", "))")
+                annotations.warn(name, "ignores unsupported directives: \(snippet.unsupportedDirectives.joined(separator: ", "))")
             }
         }
         let removed = (headers["remove"]?.elements.compactMap(\.text) ?? []) + annotations.list("hide-headers")
@@ -150,7 +150,7 @@ extension IngressRouteBuilder {
             if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
         }
         add("origins", "cors-allow-origin")
-        // Browsers refuse credentials where every origin is allowed.
+        // Browsers reject credentialed CORS responses if the allowed origin is `*`.
         if cors["origins"] == nil {
             cors["origins"] = "*"
         } else if annotations.bool("cors-allow-credentials") != false {

@@ -72,7 +72,7 @@ extension IngressRouteBuilder {
         return .text(name)
     }
 
-    /// Reports why a Service cannot have backends, if so.
+    /// Reports a backend Service that is missing, lacks the port, or points to a disallowed external host.
     private func checkService(_ wanted: Ingress.Service) {
         guard let services = context.services else { return }
         let subject = "service \(wanted.name)"
@@ -95,7 +95,7 @@ extension IngressRouteBuilder {
     func addPool(_ name: String, at url: ServiceURL, isFromOperator: Bool = false) -> Setting? {
         let isAllowed = isFromOperator || source.allowsExternalHost(url.host)
         var pool = Settings()
-        // ingress-nginx verifies no certificate either.
+        // Like ingress-nginx, do not verify the certificate of the auth or mirror service.
         if url.isSecure { pool["tls.verify"] = "false" }
         let allowsOtherNamespace = isFromOperator || isAllowed && url.isInClusterDomain
         if let service = url.service, allowsOtherNamespace || service.namespace == served.namespace {
@@ -181,7 +181,7 @@ extension IngressRouteBuilder {
         let tries = annotations.integer("proxy-next-upstream-tries", in: 0...1 << 31)
         if reasons == ["off"] || tries == 1 { return "off" }
         var retries = Settings()
-        // 0 means unlimited.
+        // In `proxy-next-upstream-tries`, 0 means unlimited, so use the Apus maximum of 5.
         retries["attempts"] = tries.map { "\($0 == 0 ? 5 : min($0, 5))" }
         let statuses = reasons.filter { $0.hasPrefix("http_") }.map { Setting.text(String($0.dropFirst(5))) }
         if !statuses.isEmpty { retries["on"] = .list(["connect_failure", "reset"] + statuses) }

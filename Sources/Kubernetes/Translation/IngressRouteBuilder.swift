@@ -4,7 +4,7 @@ import Import
 
 /// Translates one Ingress into routes, pools and certificates, by the rules of ingress-nginx.
 final class IngressRouteBuilder {
-    /// A listener that gets the routes.
+    /// A configured Apus listener to which Ingress routes are added.
     struct Listener: Equatable, Sendable {
         var name: String
         var isSecure: Bool
@@ -77,7 +77,7 @@ final class IngressRouteBuilder {
     /// Truncates a name to `length` bytes, appending a hash to keep it unique.
     static func truncatedName(_ name: String, to length: Int) -> String {
         guard name.utf8.count > length else { return name }
-        // Kubernetes names contain no underscore.
+        // Kubernetes names contain no underscore, so a truncated name cannot collide with a real one.
         return "\(name.prefix(length - 17))_\(String(HashMixer.hash(name), radix: 16))"
     }
 

@@ -14,7 +14,7 @@ struct IngressTranslator: Sendable {
     private let resolvesReferences: Bool
     /// Returns the error in a PCRE2 regex, if any.
     private let checkRegex: @Sendable (String) -> String?
-    /// The translated Ingresses by key.
+    /// The translated Ingresses by `namespace/name`.
     private var translatedIngresses: [String: TranslatedIngress] = [:]
     private var index = IngressIndex()
     private var listeners: [IngressRouteBuilder.Listener] = []
@@ -65,7 +65,7 @@ struct IngressTranslator: Sendable {
         }
     }
 
-    /// Keys of the Ingresses that have changed, or whose Services, Secrets or namespaces have.
+    /// The `namespace/name` of each Ingress that changed, or whose Services, Secrets or namespace changed.
     private func keys(affectedBy changes: ObjectChanges, in objects: KubernetesObjects) -> Set<String> {
         guard !changes.affectsAll else { return Set(objects.ingresses.keys).union(translatedIngresses.keys) }
         let subjects = changes.services.map(IngressIndex.Dependency.service) + changes.secrets.map { .secret($0) }

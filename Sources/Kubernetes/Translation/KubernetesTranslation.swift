@@ -1,6 +1,7 @@
 import ApusConfiguration
 
-/// The translated output of one Ingress, of all Gateway API objects, or of the operator's objects.
+/// The Apus configuration translated from one Ingress, from all Gateway API objects, or from the ConfigMap and default
+/// certificate.
 struct TranslatedConfig: Sendable {
     var fragments: [ConfigurationFragment] = []
     var diagnostics: [FragmentError] = []
@@ -8,7 +9,7 @@ struct TranslatedConfig: Sendable {
     var ports: [ServicePort] = []
 }
 
-/// The combined output of all objects.
+/// The Apus configuration translated from all Kubernetes objects.
 ///
 /// Copies are cheap and share unchanged data.
 struct KubernetesTranslation: Sendable {
@@ -27,7 +28,7 @@ struct KubernetesTranslation: Sendable {
         init() {}
     }
 
-    /// The sort order of a contribution's errors.
+    /// The order of diagnostics: global configuration first, then Ingresses by age, then Gateways.
     enum DiagnosticOrder: Comparable, Sendable {
         case operators
         case ingress(FragmentAge)
@@ -41,12 +42,12 @@ struct KubernetesTranslation: Sendable {
 
     /// The ports in use, by backend list name.
     private(set) var ports = ShardedTable<CountedPort>()
-    /// The keys of the served Ingresses, each mapped to itself.
+    /// The `namespace/name` of each served Ingress, stored as both key and value.
     var servedIngressKeys = ShardedTable<String>()
     /// Pending writes of Gateway API statuses and Gateway Services.
     var writes: [any PendingWrite] = []
     private var fragments = FragmentTable()
-    /// The errors by contribution name.
+    /// The diagnostics of each ``TranslatedConfig``, by the name under which it was added.
     private var diagnostics = ShardedTable<RankedDiagnostics>()
     /// The cached, sorted errors.
     ///

@@ -6,7 +6,7 @@ struct ObjectTranslator: Sendable {
     private var gatewayTranslator: GatewayTranslator?
     private var gatewayContribution = KubernetesTranslation.ContributionRecord()
     private var translation = KubernetesTranslation()
-    /// Nil before the first translation.
+    /// The listeners used for the previous translation, or nil before the first one.
     private var listeners: [IngressRouteBuilder.Listener]?
 
     init(_ source: KubernetesSource, checks: IngressController.Validators) {

@@ -16,7 +16,7 @@ final class ServedIngress: Equatable, Sendable {
             case stringPrefix
         }
 
-        /// Empty for all hosts.
+        /// The rule's hostname, or an empty string to match all hosts.
         var host: String
         var text: String
         var kind: Kind
@@ -28,7 +28,7 @@ final class ServedIngress: Equatable, Sendable {
 
     /// The Ingress without its status.
     let ingress: Ingress
-    /// `NAMESPACE/NAME`.
+    /// The Ingress's `namespace/name`.
     let key: String
     let namespace: String
     let creationTime: Int
@@ -100,14 +100,14 @@ final class ServedIngress: Equatable, Sendable {
 
     static func == (one: ServedIngress, other: ServedIngress) -> Bool { one === other || one.ingress == other.ingress }
 
-    /// Compares creation times, breaking ties by key.
+    /// Compares creation times, breaking ties by `namespace/name`.
     func isOlder(than other: ServedIngress) -> Bool { (creationTime, key) < (other.creationTime, other.key) }
 
     static func needsClientCertificates(_ annotations: IngressAnnotations) -> Bool {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"
     }
 
-    /// The key of a referenced Service or Secret, always in the Ingress's namespace.
+    /// The `namespace/name` of a referenced Service or Secret, always in the Ingress's namespace.
     func key(of name: String) -> String { name.hasPrefix(namespace + "/") ? name : "\(namespace)/\(name)" }
 
     /// The external auth service, if any.

@@ -3,7 +3,7 @@ struct ServiceURL: Equatable {
     var isSecure: Bool
     var host: String
     var port: Int
-    /// Path and query.
+    /// The URL's path and query string.
     var target: String
 
     init?(_ text: String) {
@@ -28,7 +28,7 @@ struct ServiceURL: Equatable {
         ["svc", "svc.cluster.local"].contains(host.split(separator: ".").dropFirst(2).joined(separator: "."))
     }
 
-    /// The Service that its host names, as in `login.shop.svc.cluster.local`; nil for other hosts.
+    /// The Kubernetes Service named by a host such as `login.shop.svc.cluster.local`, or nil for other hosts.
     var service: (namespace: String, name: String)? {
         let labels = host.split(separator: ".")
         return labels.count > 2 && labels[2] == "svc" ? (String(labels[1]), String(labels[0])) : nil

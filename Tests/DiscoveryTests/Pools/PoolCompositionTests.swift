@@ -218,6 +218,6 @@ struct PoolCompositionTests {
         let composed = try composed("[{file: /x}, b:1]", Known(hosts: ["b": ["10.0.0.2"]], files: ["/x": many]))
         #expect(composed.backends.count == 4_096)
         #expect(composed.backends.first?.name == "b:1")
-        #expect(composed.omittedBackends == ["all beyond 4096 backends"])
+        #expect(composed.omittedBackends == ["all backends over the pool limit of 4096"])
     }
 }
