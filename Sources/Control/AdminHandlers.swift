@@ -7,7 +7,7 @@ package import Statistics
 package struct AdminHandlers: Sendable {
     /// Returns the node's status.
     package var status: @Sendable () async -> StatusReport
-    /// Every pool, in the configuration's order.
+    /// Returns a report for every pool, in configuration order.
     package var pools: @Sendable () async -> [PoolReport]
     /// Returns the backends of a pool that match a name or configured entry, or nil if the pool does not exist.
     package var backends: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
@@ -39,9 +39,9 @@ package struct AdminHandlers: Sendable {
     package var overrides: @Sendable () async -> [OverrideReport]
     /// Removes all overrides of a backend.
     package var removeOverrides: @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome
-    /// Returns the state of each ACME-managed name.
+    /// Returns the certificate status of each ACME-managed domain name.
     package var certificates: @Sendable () async -> [CertificateReport]
-    /// Orders a new certificate for a name.
+    /// Orders a new ACME certificate for a domain name.
     package var renewCertificate: @Sendable (String) async -> CommandOutcome
     /// Reloads the configuration file atomically.
     package var reload: @Sendable () async -> ReloadOutcome

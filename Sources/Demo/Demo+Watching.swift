@@ -4,7 +4,7 @@ import Terminal
 extension Demo {
     /// The polling interval.
     private static let pollInterval = Duration.milliseconds(5)
-    /// The time for which drawing is suspended at the start of a wait.
+    /// How long redrawing is suspended when the demo starts timing an event.
     private static let redrawDelay = Duration.milliseconds(500)
 
     /// Waits for a condition while processing child output.
@@ -59,7 +59,7 @@ extension Demo {
         loadGenerator?.read()
         let all = reporters + (nodes + standaloneNodes).compactMap(\.process)
         if let ended = all.first(where: { $0.termination != nil }) {
-            // A signal from the terminal may have reached the child first.
+            // Ctrl-C may have ended the child first, so report an interruption instead of a child failure.
             guard !Interrupt.isRequested else { throw DemoInterrupted() }
             throw DemoError.exitedEarly(ended.name, log: files.log(of: ended.name))
         }

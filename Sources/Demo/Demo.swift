@@ -150,7 +150,7 @@ package final class Demo {
                 case .kill: try playKill(until: due)
                 case .comparison: try playComparison(until: due)
                 }
-                // A scenario that overran does not shorten the next one, except for the last.
+                // A scenario that ran too long does not shorten the following one, unless that is the final scenario.
                 if slot.scenario == .kill || script.repeats { due = max(due, .now) }
             }
         } while script.repeats

@@ -8,7 +8,7 @@ import NIOCore
 struct AdminServerFactory {
     private let configuration: Configuration
     private let instance: Int?
-    /// nil if no token is needed.
+    /// The bearer tokens from `admin.token_file`, or nil if the admin API requires none.
     private let tokens: AdminTokens?
     private let rolloutTokens: AdminTokens?
 

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Forwards operators' backend additions and removals to service discovery.
 final class BackendListOverrideCache: Sendable {
-    /// A pool's parsed changes and the overrides they came from.
+    /// A pool's parsed backend additions and removals, with the overrides they were parsed from.
     private struct Entry {
         var overrides: [BackendOverride]
         var additions: [BackendAddition]

@@ -27,10 +27,10 @@ final class ConfigurationReloader: Sendable {
     private let load: @Sendable () throws(InvalidConfigurationError) -> Configuration
     private let readKeys: @Sendable () throws -> @Sendable () -> Void
     private let current: NIOLockedValueBox<MergedConfiguration>
-    /// The errors of dynamic sources, shared with the reports.
+    /// The configuration errors from Docker and Kubernetes, shared with the admin API reports.
     private let sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>
     private let pendingContainerUpdate = NIOLockedValueBox<PendingContainerUpdate?>(nil)
-    /// The reason each source's last change was rejected.
+    /// The reason the last update from each dynamic configuration source was rejected.
     private let rejectionReasonBySource = NIOLockedValueBox<[FragmentSource: String]>([:])
     private let queue = AsyncSerialQueue()
 
@@ -74,7 +74,7 @@ final class ConfigurationReloader: Sendable {
     /// The active configuration, merged with all dynamic sources.
     var effectiveConfiguration: Configuration { self.current.withLockedValue { $0.effective } }
 
-    /// All errors of dynamic sources.
+    /// All configuration errors from dynamic sources (Docker and Kubernetes).
     var allSourceErrors: [FragmentError] { self.current.withLockedValue { $0.sourceErrors } }
 
     /// Reloads the configuration.
@@ -116,7 +116,7 @@ final class ConfigurationReloader: Sendable {
             outcome = .rejected(["error: \(error)"])
             self.logErrors(["\(error)"])
         }
-        // Runs on both success and failure.
+        // Clear the cache of validated maps whether or not the reload succeeded.
         ValidatedMapCache.shared.removeAll()
         ServiceManager.notifyReady(status: "the last reload \(outcome.summary)")
         return outcome
@@ -190,7 +190,7 @@ final class ConfigurationReloader: Sendable {
         if next.sourceErrors != known { self.logErrors(next.sourceErrors, known: Set(known)) }
     }
 
-    /// Returns the changed keys that require a restart.
+    /// Returns the changed configuration keys that cannot be reloaded and require a restart.
     static func keysRequiringRestart(from old: Configuration, to new: Configuration) -> [String] {
         var keys: [String] = []
         if old.node != new.node { keys.append("node") }
@@ -217,7 +217,7 @@ extension ConfigurationReloader {
     func update(_ containers: SourceState, of source: DockerSource) async {
         await self.readiness.waitForStartupOrShutdown()
         while await self.queue.run({ await self.performUpdate(containers, of: source) }) == nil {
-            // The queue is full.
+            // The reload queue is full, so wait and retry.
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
     }

@@ -10,7 +10,7 @@ import NIOPosix
 final class ConfigurationSourceClient: Sendable {
     private let caFile: String?
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    /// Nil until the CA file has been loaded.
+    /// The underlying HTTP client, or nil until the CA file has been loaded.
     private let client = NIOLockedValueBox<HTTPClient?>(nil)
 
     /// Creates a client that trusts the CAs in a PEM file, or the system's CAs if nil.

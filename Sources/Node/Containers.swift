@@ -12,7 +12,7 @@ extension Node {
     /// How long startup waits for the container engine before continuing with the file's configuration.
     private static let engineStartupTimeout = Duration.seconds(3)
 
-    /// The containers that an engine lists.
+    /// Streams the configuration defined by the container labels of a Docker engine.
     @Sendable package static func containers(of docker: DockerSource) -> AsyncStream<SourceState> {
         let reader = LabelReader(
             listeners: docker.listeners,

@@ -11,7 +11,7 @@ struct IngressService: Service {
     private let controller: IngressController
     private let callbacks: IngressController.NodeCallbacks
 
-    /// Returns nil if Kubernetes is not configured.
+    /// Creates the service, or returns nil if Kubernetes is not configured.
     init?(_ part: Node.ClusterContext, reload: ConfigurationReloader, discovery: Discovery, cluster: ClusterService?) {
         guard let controller = part.ingressController else { return nil }
         self.controller = controller
@@ -41,7 +41,7 @@ extension Node {
     /// The maximum API server response size, enough for 500 unusually large objects.
     private static let maxAPIResponseSize = 128 << 20
 
-    /// Returns nil if Kubernetes is not configured.
+    /// Creates the Ingress controller, or returns nil if Kubernetes is not configured.
     static func ingressController(for configuration: Configuration) -> IngressController? {
         let checks = IngressController.Validators(
             checkRegex: { self.validateRegularExpression($0) },

@@ -2,14 +2,14 @@ import ApusConfiguration
 
 /// The node's effective configuration: the file merged with fragments from containers and Kubernetes.
 struct MergedConfiguration: Sendable {
-    /// The configuration from the file alone.
+    /// The configuration from the configuration file, without Docker or Kubernetes fragments.
     private(set) var file: Configuration
     private(set) var effective: Configuration
     /// The errors in dynamic sources.
     private(set) var sourceErrors: [FragmentError] = []
     /// The configuration from containers, or nil until the engine has responded.
     private var containers: SourceState?
-    /// The engine that `containers` came from.
+    /// The Docker engine that `containers` came from.
     private var source: DockerSource?
     /// The configuration from Ingresses, or nil until they are loaded.
     private var ingresses: SourceState?
@@ -22,9 +22,9 @@ struct MergedConfiguration: Sendable {
         self.merge()
     }
 
-    /// Returns a copy with a new file.
+    /// Returns a copy with a new file configuration.
     ///
-    /// The containers are ignored if that file configures a different engine.
+    /// Containers are ignored if it names a different Docker engine.
     func with(_ file: Configuration) -> Self {
         var next = self
         next.file = file
@@ -32,7 +32,7 @@ struct MergedConfiguration: Sendable {
         return next
     }
 
-    /// Returns a copy with new containers.
+    /// Returns a copy with updated configuration from Docker containers.
     func with(_ containers: SourceState, of source: DockerSource) -> Self {
         var next = self
         (next.containers, next.source) = (containers, source)

@@ -68,7 +68,7 @@ enum Metrics {
 
     private static let listeners: [Metric<ListenerReport>] = [
         .gauge("apus_listener_connections", "Client connections and UDP sessions open.") { $0.connections },
-        .gauge("apus_listener_tunnels", "Client connections that carry another protocol.") { $0.tunnels },
+        .gauge("apus_listener_tunnels", "Upgraded client connections, such as WebSockets.") { $0.tunnels },
         .counter("apus_listener_accepted_total", "Client connections and UDP sessions accepted.") { $0.accepted },
         .counter("apus_listener_accept_failures_total", "Failures to accept a connection.") { $0.acceptFailures },
         .counter(
@@ -204,7 +204,7 @@ enum Metrics {
         .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
         .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
         .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
-        .counter("apus_backend_connect_failures_total", "Connections that failed.") { $0.connectFailures },
+        .counter("apus_backend_connect_failures_total", "Failed connection attempts to the backend.") { $0.connectFailures },
         .counter("apus_backend_retries_total", "Requests retried after failing on this backend.") { $0.retries },
         .counter("apus_backend_ejections_total", "Ejections by passive health checks.") { $0.ejections },
         .counter("apus_backend_check_successes_total", "Health checks that succeeded.") { $0.checkSuccesses },
@@ -308,8 +308,8 @@ enum Metrics {
     ]
 
     private static let traffic: [Metric<TrafficCount>] = [
-        .counter("apus_cluster_packets_total", "Packets and frames by outcome.") { Int(clamping: $0.packets) },
-        .counter("apus_cluster_bytes_total", "Bytes of packets and frames.") { Int(clamping: $0.bytes) },
+        .counter("apus_cluster_packets_total", "Gossip packets and frames, by outcome.") { Int(clamping: $0.packets) },
+        .counter("apus_cluster_bytes_total", "Bytes of gossip packets and frames.") { Int(clamping: $0.bytes) },
     ]
 
     private static let overrides: [Metric<ClusterReport>] = [

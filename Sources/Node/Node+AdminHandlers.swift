@@ -109,7 +109,7 @@ extension Node {
         cluster: ClusterService
     ) async -> CommandOutcome {
         let (subject, value) = (command.subject, command.value)
-        // An override of an entry with several addresses applies to all of them.
+        // An override of a configured backend that resolves to several addresses applies to all of them.
         let backends = await proxy.report(ofBackend: command.backend, in: command.pool)
         var isKnown = backends?.isEmpty == false
         // An override can be cleared even if its backend no longer exists.

@@ -37,7 +37,7 @@ extension Node {
         )
     }
 
-    /// Forces the renewal of a name's certificate.
+    /// Forces the renewal of a domain name's ACME certificate.
     static func renewCertificate(_ name: String, _ certificates: CertificateManager) async -> CommandOutcome {
         await certificates.renew(name)
             ? .done : .notFound("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")

@@ -189,7 +189,7 @@ extension CertificateManager {
 }
 
 extension ClusterService {
-    /// Reads the key file again, and returns a closure that activates its keys.
+    /// Reads `cluster.key_file` again, and returns a closure that activates its gossip encryption keys.
     func prepareKeyReload() throws -> @Sendable () -> Void {
         let ring = try self.readKeys()
         return { if let ring { self.replaceKeys(ring) } }

@@ -16,7 +16,7 @@ extension Node {
         NodeLog.shared.setSyslogServer(log.syslog.map(SyslogServer.init), maxMessage: log.maxMessageSize)
     }
 
-    /// Writes an optional final message verbatim to stderr, and flushes the log as long as it is being read.
+    /// Writes an optional final message verbatim to stderr, and flushes the log unless its reader has stalled.
     package static func flushLog(_ message: String? = nil) async {
         if let message { NodeLog.shared.print(message) }
         await NodeLog.shared.flush()

@@ -173,7 +173,7 @@ package final class Node: Sendable {
         let clusterServices = self.clusterServices.map { service in
             DeferredService(service: service) { try await self.waitUntilEndpointsBound() }
         }
-        // Pods keep changing while the data plane drains.
+        // Kubernetes pod updates must still be applied while the data plane drains.
         let ingresses: [any Service] = self.ingressService.map { [$0] } ?? []
         let services =
             signals + self.controlServers + clusterServices + ingresses + self.sharedServices.services + [
@@ -243,7 +243,7 @@ package final class Node: Sendable {
 
     package var isReady: Bool { self.readiness.report.ready }
 
-    /// Waits until the node accepts connections, or its deadlines for that have passed.
+    /// Waits until the node accepts connections or its startup deadlines have passed.
     package func waitUntilStarted() async throws {
         try await self.readiness.waitUntilStarted()
     }

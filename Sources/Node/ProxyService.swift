@@ -83,7 +83,7 @@ struct ProxyService: Service {
         guard (try? await self.readiness.waitUntilServing()) != nil else { return }
         // Apply the cluster's state first, so that it already affects the first request.
         await self.reloader.applyBackendChanges()
-        // Lists loaded just now may have added backends that are not yet health-checked.
+        // Backend lists that have just loaded may contain backends that are not yet health-checked.
         guard (try? await self.readiness.waitUntilServing()) != nil else { return }
         try await self.proxy.beginAccepting()
         self.readiness.markListenersOpen()

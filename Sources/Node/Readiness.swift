@@ -20,7 +20,7 @@ final class Readiness: Sendable {
         var isStartupNotified = false
         var isDraining = false
         var isDrainedByOperator = false
-        /// Whether the cluster's state was pulled.
+        /// Whether this node has pulled the cluster state from another member.
         var isJoined = false
         /// Whether the cluster's state cannot be pulled because no member responds.
         var isClusterUnreachable = false
@@ -28,9 +28,9 @@ final class Readiness: Sendable {
         var conflictName: String?
         /// Whether this node has synced certificates from the other members.
         var areCertificatesKnown = false
-        /// The names without a certificate yet, or nil if ACME is not used.
+        /// The domain names that have no certificate yet, or nil if ACME is not used.
         var pendingNames: [String]?
-        /// Names whose last order failed.
+        /// The domain names whose last ACME order failed.
         var failingNames: [String] = []
         /// Whether the node has ever served the rolled-out configuration.
         ///
@@ -109,7 +109,7 @@ final class Readiness: Sendable {
         self.state.withLockedValue { $0.areListenersOpen = true }
     }
 
-    /// The node has begun to shut down.
+    /// Records that graceful shutdown has begun.
     func markDraining() {
         self.state.withLockedValue { $0.isDraining = true }
     }
@@ -200,9 +200,9 @@ final class Readiness: Sendable {
         names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
     }
 
-    /// Whether certificates have been synced from the members.
+    /// Whether certificates have been synced from other members.
     ///
-    /// One that no member has does not block readiness.
+    /// A certificate that no member has does not block readiness.
     private func hasSyncedCertificates(_ state: State) -> Bool {
         state.pendingNames == nil || state.areCertificatesKnown
             || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)

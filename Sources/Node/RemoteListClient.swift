@@ -20,7 +20,7 @@ final class RemoteListClient: Sendable {
         self.logger = logger
     }
 
-    /// Sends a request for a list.
+    /// Fetches a backend list or IP list from its URL.
     func fetch(_ list: Pool.RemoteList, _ headers: [(name: String, value: String)]) async -> ListFetchResult {
         guard let address = HTTPURL(list.url) else { return .failed(reason: "is not an http or https URL") }
         let client: HTTPClient

@@ -8,18 +8,16 @@ struct CanaryAnalysis {
     /// A category of bad requests whose rate must not rise significantly.
     private struct Signal {
         let label: String
-        /// The tolerated absolute increase of the rate.
+        /// The tolerated absolute increase in the share of bad requests.
         let margin: Double
-        /// Whether the signal can only be evaluated against control traffic.
+        /// Whether this metric can only be evaluated by comparison with nodes that still serve the old revision.
         let needsControl: Bool
         let count: (RequestOutcomes) -> Int
     }
 
-    /// The minimum number of time slices for a verdict.
-    ///
-    /// The next constant is the number of consecutive slices with backends down or an unhealthy node that fails the
-    /// canary.
+    /// The minimum number of time slices needed to pass or fail the canary.
     private static let minSlices = 4
+    /// The canary fails after this many consecutive time slices with backends down or an unhealthy node.
     private static let maxUnhealthySlices = 3
     /// Thresholds in standard deviations above the limit.
     ///
@@ -28,17 +26,17 @@ struct CanaryAnalysis {
     private static let deviationThresholds = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
 
     let canaries: Set<String>
-    /// The length of a slice in milliseconds.
+    /// The length of one observation time slice in milliseconds.
     private let sliceTime: UInt64
     private var sliceEnd: UInt64
-    /// The canaries' combined outcomes per slice.
+    /// The canary nodes' combined request outcomes per time slice.
     ///
-    /// The last slice is still open.
+    /// The last slice is still being recorded.
     private var slices = [RequestOutcomes()]
     private(set) var canaryOutcomes = RequestOutcomes()
     /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
     private(set) var hasNewSlice = false
-    /// The control nodes' outcomes, by host.
+    /// The request outcomes of the control group (nodes not yet updated), by host.
     private var controlOutcomesByHost: [String: RequestOutcomes] = [:]
     private var lastStatuses: [String: RolloutNodeStatus]
     private var unhealthyStreak: (slices: Int, text: String) = (0, "")
@@ -133,7 +131,7 @@ struct CanaryAnalysis {
         }
     }
 
-    /// The number of standard deviations by which the canaries exceed a signal's limit.
+    /// The number of standard deviations by which the canary nodes exceed a metric's limit.
     private func deviation(
         by signal: Signal,
         before: (own: RequestOutcomes, others: RequestOutcomes),
@@ -159,7 +157,7 @@ struct CanaryAnalysis {
         return min(1, root * root / Double(max(1, all.requests)))
     }
 
-    /// The signal for requests slower than both twice the baseline's p90 and 25 ms.
+    /// The metric that counts requests slower than both twice the baseline's p90 and 25 ms.
     private static func latencySignal(among controls: [RequestOutcomes]) -> Signal {
         let baseline = controls.map { control -> Int in
             var rest = control.durations.reduce(0, +) * 9 / 10

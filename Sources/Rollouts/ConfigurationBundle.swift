@@ -138,7 +138,7 @@ extension YAMLDocument {
         let tables = (self["maps"]?.children ?? []).flatMap { map in
             ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
         }
-        // A table that is not a string has inline entries instead of a file.
+        // A map table that is not a string has inline entries and references no file.
         return (pages + tables.filter(\.children.isEmpty)).flatMap(\.stringValues)
     }
 }

@@ -22,9 +22,9 @@ package struct Rollout: Packable, Sendable, Equatable {
         case running
         /// All hosts serve the revision.
         case done
-        /// The result was inconclusive and hosts rolled back.
+        /// The rollout was inconclusive and hosts rolled back.
         ///
-        /// After a partition, a side that got further takes precedence.
+        /// When a network partition heals, a copy of the rollout that progressed further overrides this state.
         case abandoned
         /// A node found an error or a regression, or an operator aborted the rollout.
         ///
@@ -76,7 +76,7 @@ package struct Rollout: Packable, Sendable, Equatable {
     package var state = State.running
     /// The reasons the rollout failed.
     package var reasons: [String] = []
-    /// Unix milliseconds, for display only.
+    /// The rollout's start and end times in Unix milliseconds, for display only.
     package var times: (began: UInt64, ended: UInt64) = (0, 0)
 
     package init() {}
@@ -91,7 +91,7 @@ package struct Rollout: Packable, Sendable, Equatable {
             ? revision : baseRevision
     }
 
-    /// The sort key that decides between different rollouts.
+    /// The sort key that resolves conflicts between concurrent rollouts.
     ///
     /// The higher value wins.
     var precedence: (Int, Int, UInt64) { (revision.number, hosts.count, id) }
@@ -142,20 +142,20 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
 
     package var current: Rollout? { rollouts.first }
 
-    /// The revision served by hosts that no running rollout has reached.
+    /// The configuration revision served by all hosts that a running rollout has not updated yet.
     package var stableRevision: Revision? { current.flatMap { $0.state == .done ? $0.revision : $0.baseRevision } }
 
     /// The revision before the stable one, if known.
     package var previousRevision: Revision? { rollouts.first { $0.revision == stableRevision }?.baseRevision }
 
-    /// The hashes of the bundles that nodes keep.
+    /// The hashes of the configuration bundles that the history references, which nodes must retain.
     package var bundleHashes: Set<String> {
         Set(rollouts.flatMap { [$0.revision, $0.baseRevision] }.compactMap { $0?.hash })
     }
 
-    /// Returns the revision with a number.
+    /// Looks up a revision by number.
     ///
-    /// If two share the number, returns the one that won.
+    /// If concurrent rollouts share the number, the one with higher precedence is used.
     package func revision(_ number: Int) -> Revision? {
         (rollouts.map(\.revision) + rollouts.compactMap(\.baseRevision)).first { $0.number == number }
     }

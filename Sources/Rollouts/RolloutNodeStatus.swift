@@ -78,16 +78,16 @@ package struct RolloutNodeStatus: Packable, Sendable, Equatable {
     package var isParticipating = false
     package var isReady = false
     package var hasListeners = false
-    /// Nil if the node serves only its local file.
+    /// The rolled-out revision that the node serves, or nil if it uses only its local configuration file.
     package var servedRevision: Revision?
     /// The ID of the last rollout validated.
     ///
     /// `errors` holds its errors, or those of the revision that the node should serve.
     package var validatedRolloutID: UInt64 = 0
     package var errors: [String] = []
-    /// The current condition, with counts since startup.
+    /// The node's current health and its request outcomes since startup.
     package var current = NodeCondition()
-    /// The condition in the minutes before the rollout.
+    /// The node's health and request outcomes in the minutes before the rollout.
     package var baseline = NodeCondition()
     /// The leader's progress message, for display.
     package var progress: String?

@@ -47,9 +47,9 @@ package struct RolloutStateMachine: Sendable {
         history.current.flatMap { $0.state == .running && $0.hosts.contains(host) ? $0 : nil }
     }
 
-    /// Merges a member's history.
+    /// Merges another member's rollout history.
     ///
-    /// `isLeading` is true if that member leads and precedes this node.
+    /// `isLeading` is true if that member is a leader with priority over this node.
     package mutating func merge(_ other: RolloutHistory, isLeading: Bool = false, now: UInt64) {
         let former = history.current?.id
         history.merge(other.rollouts)
@@ -240,7 +240,8 @@ package struct RolloutStateMachine: Sendable {
         if !areAllServing, now - stepState.lastAllServing <= (isLoading ? timeouts.check : timeouts.step) {
             return .wait("waiting for \(hosts)")
         }
-        // An absent host in a later step catches up when it returns, unless the revision may have caused its absence.
+        // After the canary step, an unresponsive host is skipped and catches up later, unless the revision may have
+        // crashed it.
         if !areAllServing, isFirst || stepState.analysis != nil {
             return .end(.abandoned, ["\(hosts) stopped responding or did not apply the revision"])
         }

@@ -1,7 +1,9 @@
 import Glibc
 import Synchronization
 
-/// Set by the signal handler, which may do little else.
+/// Whether a termination signal has arrived.
+///
+/// Setting an atomic flag is one of the few things a signal handler may do.
 private let interrupted = Atomic(false)
 
 /// Records termination signals, such as Ctrl-C, for CLI commands to poll.

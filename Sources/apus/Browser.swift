@@ -4,7 +4,7 @@ import Glibc
 /// Opens a link in the local user's browser.
 final class Browser {
     private static let opener = "xdg-open"
-    /// Holds a redirect file, so that the secret link does not appear in the process list.
+    /// A private directory for an HTML redirect file, which keeps the secret link out of the process list.
     private let directory: PrivateDirectory
 
     /// Opens a link, or returns nil if there is no desktop or no `xdg-open`.

@@ -14,7 +14,7 @@ struct ConfigurationFile: ParsableArguments {
 
     @Option(
         name: [.customLong("config"), .customShort("c"), .customShort("f")],
-        help: "The configuration file, as an option.",
+        help: "The configuration file; an alternative to the positional argument.",
         completion: .file(extensions: ["yaml"])
     )
     var option: String?

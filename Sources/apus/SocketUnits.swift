@@ -21,7 +21,7 @@ struct SocketUnits {
         self.directories = directories
     }
 
-    /// The highest instance that is enabled; 1 when none is.
+    /// The highest instance number among the enabled `apus@` units, or 1 if none is enabled.
     var highestInstance: Int {
         self.directories.flatMap { HostEnvironment().paths(matching: "\($0)/apus.target.wants/apus@*.service") }
             .compactMap { path in

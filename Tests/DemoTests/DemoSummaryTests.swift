@@ -45,7 +45,7 @@ struct DemoSummaryTests {
         let failures = try #require(lines().first { $0.hasPrefix("failures seen by clients") })
         #expect(failures.contains("7 (5 got 5xx, 2 got no response)"))
         let cut = try #require(lines().first { $0.hasPrefix("cut off by kill -9") })
-        #expect(cut.contains("  7 (on purpose"))
+        #expect(cut.contains("  7 (expected"))
     }
 
     @Test("the comparison shows both runs with their durations")
@@ -75,8 +75,8 @@ struct DemoSummaryTests {
         #expect(DemoNumberFormat.wholeMilliseconds(.microseconds(1_068_400)) == "1,068 ms")
         #expect(DemoNumberFormat.seconds(.milliseconds(1_460)) == "1.5 s")
         #expect(
-            DemoNumberFormat.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms"
+            DemoNumberFormat.outcome(.milliseconds(68), "applied on all nodes") == "applied on all nodes after 68 ms"
         )
-        #expect(DemoNumberFormat.outcome(nil, "applied on all three") == "not applied on all three in time")
+        #expect(DemoNumberFormat.outcome(nil, "applied on all nodes") == "not applied on all nodes in time")
     }
 }

@@ -7,7 +7,7 @@ struct ACMEAccountKey: Sendable, Equatable {
     struct ExternalBinding: Sendable, Equatable {
         /// The key identifier provided by the CA.
         var keyID: String
-        /// The key; never logged.
+        /// The HMAC key for external account binding, which must never be logged.
         var key: SymmetricKey
 
         /// Parses the base64 key provided by the CA; returns nil if it is invalid.
@@ -78,7 +78,7 @@ enum ACMERequestSigner {
         }
     }
 
-    /// Signs the account's public key with the key of the external account, which binds the one to the other.
+    /// Creates the external account binding JWS by signing the ACME account's public key with the CA-provided HMAC key.
     static func binding(_ binding: ACMEAccountKey.ExternalBinding, of key: SigningKey, to url: String)
         -> ExternalAccountBindingJWS
     {

@@ -35,7 +35,7 @@ struct ACMEAccount: Decodable, Sendable, Equatable {
 
 /// An ACME order object.
 ///
-/// A member is optional if a server may omit it in any state.
+/// Properties are optional if a server may omit them in some order state.
 struct ACMEOrder: Decodable, Sendable, Equatable {
     enum Status: String, Decodable, Sendable {
         case pending = "pending"
@@ -48,7 +48,9 @@ struct ACMEOrder: Decodable, Sendable, Equatable {
     var status: Status
     /// When the order expires unless a certificate has been issued.
     var expires: String?
-    /// May be missing, null or empty in a finished order, which lists only completed authorizations.
+    /// The authorization URLs.
+    ///
+    /// They may be missing, null or empty in a finished order, which lists only completed ones.
     var authorizations: [String]?
     var finalize: String?
     var certificate: String?
@@ -57,7 +59,7 @@ struct ACMEOrder: Decodable, Sendable, Equatable {
     private enum CodingKeys: String, CodingKey { case status, expires, authorizations, finalize, certificate, error }
 }
 
-/// The account's authorization for a name, with the challenges that prove control over the name.
+/// An ACME authorization for a domain name, with the challenges that prove control of it.
 struct ACMEAuthorization: Decodable, Sendable, Equatable {
     enum Status: String, Decodable, Sendable {
         case pending = "pending"

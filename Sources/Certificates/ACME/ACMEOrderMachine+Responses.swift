@@ -60,7 +60,8 @@ extension ACMEOrderMachine {
             stage = urls.count > 1 ? .validate(Array(urls.dropFirst())) : .poll
             return urls.count > 1 ? nextStep() : schedulePoll(response)
         case .fetch:
-            // The caller validates the certificate. Retry on a proxy's page here, so that the order is not wasted.
+            // Retry if the body is a proxy's error page, to avoid wasting the order. The caller validates the
+            // certificate.
             let isCertificate = String(decoding: response.body, as: UTF8.self).contains("-----BEGIN CERTIFICATE-----")
             guard isCertificate else { return nil }
             defaultChain = response.body
@@ -110,7 +111,7 @@ extension ACMEOrderMachine {
             stage = .poll
             return schedulePoll(response)
         case .pending:
-            // The authorizations say what is missing.
+            // Fetch the order's authorizations to find the challenges that are still pending.
             guard let urls = state.authorizations, !urls.isEmpty else { return nil }
             stage = .authorizations(urls)
             pollCount += 1
@@ -194,7 +195,7 @@ extension ACMEOrderMachine {
         else {
             return nil
         }
-        // The fallback type is now in use, so there is no other left to try.
+        // The fallback challenge type is now in use, so there is no further fallback.
         self.orderRequest?.fallbackChallenge = nil
         if challengeResponses.isEmpty { self.orderRequest?.challenge = other }
         return (other, second)
@@ -258,7 +259,7 @@ extension ACMEOrderMachine {
         }
     }
 
-    /// Fails because the server has closed this key's account or will not create one.
+    /// Fails the order because the ACME server has closed the account or refuses to create it.
     private mutating func failAccount(_ text: String) -> Step {
         order = nil
         return .failed(Failure(text: text, closedAccountURL: closedAccountURL))

@@ -22,9 +22,9 @@ struct ACMEOrderMachine: Sendable {
     struct Response: Sendable {
         var status: Int
         var body: [UInt8] = []
-        /// `Replay-Nonce`.
+        /// The value of the `Replay-Nonce` header.
         var nonce: String?
-        /// `Location`.
+        /// The value of the `Location` header.
         var location: String?
         /// `Retry-After`, as a time from now.
         var retryAfter: Duration?
@@ -44,7 +44,7 @@ struct ACMEOrderMachine: Sendable {
 
     /// The response to a challenge, which proves control over a name.
     struct ChallengeResponse: Sendable, Equatable {
-        /// The name, without the `*.` of a wildcard.
+        /// The domain name being validated, without the `*.` of a wildcard.
         var name: String
         /// The challenge token.
         var token: String
@@ -177,7 +177,7 @@ struct ACMEOrderMachine: Sendable {
     var lastServerError: String?
     /// The original account's URL, once the server no longer recognizes it.
     var closedAccountURL: String?
-    /// Whether this machine created the account.
+    /// Whether the ACME account was created during this attempt.
     var isAccountNew = false
     var challengeResponses: [(proof: ChallengeResponse, url: String)] = []
     /// Whether the server was asked to validate the challenges.
@@ -213,7 +213,7 @@ struct ACMEOrderMachine: Sendable {
         if account.url != nil { self.stage = self.stageWithAccount }
     }
 
-    /// The first stage once there is an account.
+    /// The stage to enter once the ACME account is registered.
     var stageWithAccount: Stage {
         email != registeredEmail && emailRejectionReason == nil ? .contact : order == nil ? .order : .poll
     }
@@ -227,7 +227,7 @@ struct ACMEOrderMachine: Sendable {
         return nextStep()
     }
 
-    /// The next step, which is a request unless something else has to come first.
+    /// Returns the caller's next action, which is usually the ACME request for the current stage.
     mutating func nextStep() -> Step {
         guard let directory else {
             pendingRequest = .directory

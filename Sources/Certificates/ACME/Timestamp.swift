@@ -39,9 +39,9 @@ enum Timestamp {
         return hour * 3_600 + minute * 60 + second
     }
 
-    /// The start of a day.
+    /// Converts a date to Unix seconds at midnight UTC.
     ///
-    /// The calculation begins each year in March, so that a leap day is the year's last day.
+    /// Years are counted from March, so a leap day comes last.
     private static func seconds(year: Int, month: Int, day: Int) -> Int? {
         guard (1...12).contains(month), (1...31).contains(day), (1_970...9_999).contains(year) else { return nil }
         let shifted = month > 2 ? year : year - 1

@@ -11,12 +11,12 @@ struct DNSChallengeProvider: Sendable {
     /// Resolves a name's CNAME target, or returns nil if it has none.
     let resolveCNAME: @Sendable (String) async -> String?
 
-    /// Creates the records, which take some time to propagate.
+    /// Creates the DNS-01 TXT records, which take some time to propagate.
     func present(_ challenges: [ACMEOrderMachine.ChallengeResponse]) async throws(ACMEOrderMachine.Failure) {
         for challenge in challenges { try await self.change(challenge, isRemoval: false) }
     }
 
-    /// Deletes the records, ignoring failures.
+    /// Deletes the DNS-01 TXT records, ignoring failures.
     func cleanUp(_ challenges: [ACMEOrderMachine.ChallengeResponse]) async {
         for challenge in challenges { try? await self.change(challenge, isRemoval: true) }
     }

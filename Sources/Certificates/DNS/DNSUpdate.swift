@@ -6,10 +6,10 @@ struct DNSUpdate: Sendable {
     /// A TSIG key for HMAC-SHA256.
     struct Key: Sendable {
         var name: String
-        /// The key; never logged.
+        /// The TSIG shared secret, which must never be logged.
         var secret: SymmetricKey
 
-        /// A key in base64, as `tsig-keygen` prints it; nil when the text is not base64.
+        /// Parses a base64 TSIG key as printed by `tsig-keygen`, or returns nil if it is invalid.
         init?(name: String, text: [UInt8]) {
             guard let bytes = Base64.decodeLenient(text.filter { $0 > UInt8(ascii: " ") }), !bytes.isEmpty else {
                 return nil
@@ -91,7 +91,7 @@ struct DNSUpdate: Sendable {
             + content
     }
 
-    /// Reads a response; nil when it belongs to another message.
+    /// Parses a DNS update response, or returns nil if its message ID does not match.
     static func parseResponse(_ bytes: [UInt8], id: UInt16) -> Response? {
         guard bytes.count >= 12, Array(bytes[..<2]) == bigEndianBytes(Int(id), 2), bytes[2] & 0x80 != 0 else {
             return nil

@@ -57,7 +57,7 @@ package struct BufferedResponseReader {
             }
         }
         guard var body = self.body else { return .failed }
-        // Removed from `self`, so that it is not copied while it is read.
+        // Move the body reader out of `self`, so that mutating it does not copy it.
         self.body = nil
         let result = body.read(&self.bytes, as: .plain) { self.content.writeImmutableBuffer($0) }
         self.body = body

@@ -52,7 +52,7 @@ package final class HTTPClient: @unchecked Sendable {
             self.onChunk = onChunk
         }
 
-        /// Whether a method changes nothing at the server.
+        /// Whether an HTTP method is safe (read-only).
         fileprivate static func isSafe(_ method: String) -> Bool { method == "GET" || method == "HEAD" }
     }
 
@@ -98,7 +98,7 @@ package final class HTTPClient: @unchecked Sendable {
     /// The result of the last check of the certificate and key files.
     private struct FileReloadState {
         var isInProgress = false
-        /// Why changed files cannot be used; nil while they can.
+        /// The error from reloading changed TLS files, or nil if they are valid.
         var rejection: String?
         /// Whether `takeReloadError()` has yet to return the error.
         var isUnreported = false

@@ -7,7 +7,7 @@ package struct HTTPURL: Sendable, Hashable {
         var isSecure: Bool
         /// A host name or an IP address, without brackets; for a Unix socket its path.
         var host: String
-        /// 0 for a Unix socket.
+        /// The TCP port, or 0 for a Unix socket.
         var port: Int
         /// Whether the origin is a Unix socket.
         var isSocket = false

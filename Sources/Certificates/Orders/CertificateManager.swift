@@ -39,7 +39,7 @@ package final class CertificateManager: @unchecked Sendable {
     private let file: CertificateStateFile
     package let isShared: Bool
     private var machine: CertificateStateMachine
-    /// Nil unless private keys are shared with a cluster.
+    /// The transport to other members, or nil if certificates and private keys are not shared with a cluster.
     private var peers: (any CertificatePeers)?
     private var wakeTimer: Scheduled<Void>?
     private let stopped = NIOLockedValueBox(false)
@@ -48,7 +48,7 @@ package final class CertificateManager: @unchecked Sendable {
     /// The configured ACME server, if any.
     private var acmeServer: ACMEServerContext?
 
-    /// Lines of the file that only a later release understands.
+    /// State file lines written by a newer release, which are preserved on save.
     private var unknownLines: [[UInt8]] = []
     private var isWriteProtected = false
     private var unsavedRecords: [SharedRecord]?
@@ -57,7 +57,7 @@ package final class CertificateManager: @unchecked Sendable {
     private var lastWriteError: String?
     private var pendingUpdate: CertificateStateMachine.Published?
     private var isPublishing = false
-    /// Callers waiting for pending updates to be published.
+    /// Callers waiting until the listeners have the pending certificate updates.
     private var publishWaiters: [EventLoopPromise<Void>] = []
     /// Orders waiting for their challenge responses to reach all members.
     private var replicationWaiters: [CertificateJob: EventLoopPromise<Void>] = [:]
@@ -160,7 +160,7 @@ package final class CertificateManager: @unchecked Sendable {
         try? await self.eventLoop.flatSubmit { self.whenPublished() }.get()
     }
 
-    /// Applies the configuration in force, and the names that its listeners need certificates for.
+    /// Applies the active ACME settings and the domain names for which listeners need certificates.
     package func configure(_ section: ACMESettings?) async {
         await self.updateListeners()
         let names = Set(self.listeners().flatMap(\.tls.automaticNames)).sorted()
@@ -376,7 +376,7 @@ package final class CertificateManager: @unchecked Sendable {
         }.get()
     }
 
-    /// Whether a job is due according to the ACME server's clock.
+    /// Whether a certificate order is due according to the ACME server's clock.
     func isDue(_ job: CertificateJob, at time: Int?) async -> Bool {
         let isDue = try? await self.eventLoop.submit {
             if let time { self.handleEvent(.clock(time)) }

@@ -116,7 +116,7 @@ package struct CertificateOrder: Sendable {
             key: String(decoding: key.pem, as: UTF8.self),
             order: machine.order
         )
-        // Share the key, so that a member that resumes this order gets the same account or certificate.
+        // Replicate the private key, so that a member that resumes this order gets the same account or certificate.
         self.manager.report(.progress(self.job, progress))
         var (hasStarted, account) = (false, self.assignment.account)
         var step = machine.resume()
@@ -125,7 +125,7 @@ package struct CertificateOrder: Sendable {
             case .send(let request):
                 do throws(HTTPClient.Failure) {
                     let (response, time) = try await acmeClient.send(request)
-                    // With a wrong local clock, the job may not really be due.
+                    // If the local clock is wrong, the renewal may not be due by the ACME server's time.
                     let isDue = await self.manager.isDue(self.job, at: time)
                     if !hasStarted, !isDue, !self.isContactUpdate { return .dropped }
                     hasStarted = true
@@ -182,7 +182,7 @@ package struct CertificateOrder: Sendable {
             for part in dns.propagationDelay.split(of: CertificateStateMachine.progressInterval) where !Task.isCancelled
             {
                 try? await Task.sleep(for: part)
-                // Other members would take the order over otherwise.
+                // Report progress, or other members would consider the order abandoned and take it over.
                 self.manager.report(.progress(self.job, progress))
             }
             return

@@ -41,7 +41,7 @@ struct CertificateStateFile: Sendable {
                     found.isWriteProtected = true
                     found.errorMessage = "\(self.path): written in a newer release's format"
                 case .damaged:
-                    // Kept for an operator to examine, since the file will be written again.
+                    // Move the corrupt file aside for inspection, since the next save would overwrite it.
                     FileOperations.move(self.path, to: self.path + ".damaged")
                     found.errorMessage = "\(self.path): damaged, and moved to \(self.path).damaged"
                 }
@@ -61,7 +61,7 @@ struct CertificateStateFile: Sendable {
         return found
     }
 
-    /// The bytes of a file; nil where there is none, or when it cannot be read.
+    /// Reads a state file, or returns nil if it is missing or unreadable.
     private func bytes(at path: String, into found: inout LoadResult) -> [UInt8]? {
         do throws(FileReadError) {
             return try FileContents(path: path, maxSize: CertificateFileContents.maxSize, isRegular: true).bytes
@@ -104,7 +104,7 @@ struct CertificateFileContents: Sendable, Equatable {
     /// Lines that only later releases understand; they are written back unchanged.
     var unknownLines: [[UInt8]] = []
 
-    /// The bytes of the file.
+    /// The serialized state file, including its header and checksum lines.
     var bytes: [UInt8] {
         var text = Self.heading + [UInt8(ascii: "\n")]
         let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines
@@ -122,9 +122,9 @@ struct CertificateFileContents: Sendable, Equatable {
 }
 
 extension CertificateFileContents {
-    /// Reads a file.
+    /// Parses the certificate state file.
     ///
-    /// - Throws: Why the file cannot be used.
+    /// - Throws: ``ParseError`` if it is corrupt or in a newer format.
     init(_ bytes: [UInt8]) throws(ParseError) {
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }

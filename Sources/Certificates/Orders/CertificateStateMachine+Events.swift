@@ -111,7 +111,7 @@ extension CertificateStateMachine {
             ? published?.certificates.values.min { $0.notAfter < $1.notAfter } : published?.certificates[job.name]
     }
 
-    /// Clears the backoff that `settings` caused earlier, when the configuration changes back to them.
+    /// Clears the retry backoff when the configuration reverts to ACME settings that failed earlier.
     ///
     /// The backoff remains if they caused the latest failure, as happens when members are reconfigured one by one.
     private mutating func clearBackoff(to settings: String) {
@@ -136,7 +136,7 @@ extension CertificateStateMachine {
             orderState.isRenewalRequested = true
             orderState.retryAt = nil
         }
-        // The reason may be that the account could not be created, so that is tried again too.
+        // The certificate may be missing because account registration failed, so retry the registration too.
         let account = CertificateJob(authority: desired.authority, name: "")
         if orderStates[account]?.retryAt != nil { updateOrderState(account) { $0.retryAt = nil } }
     }
@@ -148,14 +148,14 @@ extension CertificateStateMachine {
         write(account, about: SharedAccount.subject(authority))
     }
 
-    /// Changes the state of a job, for all members.
+    /// Updates the replicated order state of a certificate job.
     mutating func updateOrderState(_ job: CertificateJob, _ edit: (inout ACMEOrderState) -> Void) {
         var orderState = orderStates[job] ?? ACMEOrderState()
         edit(&orderState)
         write(orderState, about: job.orderStateSubject)
     }
 
-    /// Replaces the record about a subject.
+    /// Writes a new version of the replicated record with the key `subject`.
     private mutating func write(_ value: some Encodable, about subject: String, tieBreaker: UInt64 = 0) {
         let generation = (store.records[subject]?.generation ?? 0) + 1
         let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
@@ -187,7 +187,7 @@ extension CertificateStateMachine {
             orderStates[job] = ACMEOrderState(record: text)
             lastChangeByJob[job] = now
             acknowledgingMembers[job] = nil
-        // A kind of record that only later releases know.
+        // Ignore record types introduced by newer releases.
         default: break
         }
         return true

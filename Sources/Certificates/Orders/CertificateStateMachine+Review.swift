@@ -1,11 +1,12 @@
-/// Determines which jobs are due and which member runs them.
+/// Schedules certificate orders and decides which member places each one.
 extension CertificateStateMachine {
     /// Whether a job is due.
     ///
     /// A started job may turn out not to be, once the ACME server's response has corrected the clock.
     func isDue(_ job: CertificateJob) -> Bool { dueAt(job).map { $0 <= wallClockSeconds } ?? false }
 
-    /// When a job is due, in seconds since 1970; nil when it is not needed, or needs the account first.
+    /// Returns the Unix time at which a certificate job is due, or nil if it is not needed or the ACME account must be
+    /// registered first.
     func dueAt(_ job: CertificateJob) -> Int? {
         guard let desired, desired.authority == job.authority else { return nil }
         let orderState = orderStates[job] ?? ACMEOrderState()
@@ -20,9 +21,9 @@ extension CertificateStateMachine {
         return max(due, backoffEnd(orderState))
     }
 
-    /// Returns the end of the backoff in Unix seconds.
+    /// Returns the end of the retry backoff in Unix seconds.
     ///
-    /// It applies only while this node has settings that failed.
+    /// It applies only if this node's ACME settings have already failed.
     private func backoffEnd(_ orderState: ACMEOrderState) -> Int {
         hasUntriedSettings(orderState) ? 0 : orderState.retryAt ?? 0
     }
@@ -35,9 +36,9 @@ extension CertificateStateMachine {
         return !tried.contains(desired.settings)
     }
 
-    /// Checks the jobs if one may be due by now or something has changed.
+    /// Runs the job scheduler only if a certificate job may be due or relevant state has changed.
     ///
-    /// Members exchange messages all the time, and most of these change nothing.
+    /// Most messages from other members change nothing.
     mutating func reviewWhenDue() {
         if needsReview || nextReviewAt.map({ $0 <= now }) ?? false {
             needsReview = false
@@ -85,17 +86,17 @@ extension CertificateStateMachine {
     private mutating func releaseClaim(_ job: CertificateJob) {
         dueSinceByJob[job] = nil
         guard claimTimeByJob.removeValue(forKey: job) != nil else { return }
-        // Another job may be claimed now.
+        // Releasing the claim lets this node claim another certificate job.
         needsReview = true
         if orderStates[job]?.owner == localMemberName { updateOrderState(job) { $0.owner = nil } }
     }
 
-    /// Claims a job that is due when it is this node's turn.
+    /// Claims a due certificate job once higher-ranked members have had time to claim it.
     private mutating func claimIfFirst(_ job: CertificateJob) {
         let orderState = orderStates[job] ?? ACMEOrderState()
         if let claimedAt = claimTimeByJob[job] {
             guard orderState.owner == localMemberName else {
-                // The claim of another member won.
+                // Another member claimed the same certificate job and won.
                 claimTimeByJob[job] = nil
                 dueSinceByJob[job] = nil
                 needsReview = true
@@ -237,7 +238,7 @@ package struct CertificateStatus: Sendable, Equatable {
     /// When the next order is due, which is never in the past.
     package var nextOrderAt: Int?
     package var orderedBy: String?
-    /// Attempts that failed since the last certificate.
+    /// The number of failed orders since a certificate was last issued.
     package var failures: Int
     /// Why the last attempt failed.
     package var error: String?
@@ -249,14 +250,14 @@ extension CertificateStateMachine {
     /// The certificates that the configuration requires.
     var desiredState: DesiredState? { desired }
 
-    /// Names that have no certificate yet; nil where none are wanted.
+    /// The domain names that have no certificate yet, or nil if ACME is not used.
     var pendingNames: [String]? {
         desired.flatMap { desired in
             desired.names.isEmpty ? nil : desired.names.filter { published?.certificates[$0] == nil }
         }
     }
 
-    /// Names whose last order failed.
+    /// The domain names whose last ACME order failed.
     var failingNames: [String] {
         desired.map { desired in
             desired.names.filter { orderStates[CertificateJob(authority: desired.authority, name: $0)]?.error != nil }

@@ -29,7 +29,7 @@ extension CertificateStateMachine {
         if announcedDigest != digest { needsAnnouncement = true }
     }
 
-    /// Notes that a member has the records with these hashes; nil stands for all records of this node.
+    /// Records that a member has the certificate records with these hashes, or all local records if `hashes` is nil.
     mutating func recordHolder(_ member: String, having hashes: Set<UInt64>?) {
         for job in Set(claimTimeByJob.keys).union(pendingReplications.keys) {
             guard let hash = store.hash(of: job.orderStateSubject), hashes?.contains(hash) ?? true else { continue }
@@ -66,7 +66,8 @@ extension CertificateStateMachine {
         effects.append(.synchronized)
     }
 
-    /// Whether all other members have this node's record of the job's state, so that none can have claimed the job itself.
+    /// Whether all other members have acknowledged this node's order state for a job, which rules out a competing
+    /// claim.
     func isReplicated(_ job: CertificateJob) -> Bool {
         let holders = acknowledgingMembers[job] ?? []
         return otherMembers.allSatisfy { holders.contains($0) }

@@ -45,7 +45,7 @@ struct CertificateStateMachine: Sendable {
         case timer
         /// The ACME server's time in Unix seconds.
         case clock(Int)
-        /// A job has reached this state.
+        /// A running certificate order reported progress.
         case progress(CertificateJob, Progress)
         case ended(CertificateJob, Outcome)
         /// The account's URL or registered email address changed.
@@ -72,7 +72,7 @@ struct CertificateStateMachine: Sendable {
         case issued(IssuedCertificate)
         /// The order or account registration failed.
         case failed(ACMEOrderMachine.Failure)
-        /// The job was not due after all.
+        /// The job ended without counting as a failure, because it was cancelled or turned out not to be due.
         case dropped
     }
 
@@ -85,7 +85,7 @@ struct CertificateStateMachine: Sendable {
         var account: SharedAccount?
         /// The certificate's key in PEM, if an earlier order is to be continued.
         var key: String?
-        /// The URL of that order; nil to place a new one.
+        /// The URL of the ACME order to resume, or nil to place a new one.
         var order: String?
         /// The challenge types in order of preference.
         var challenges: [ACMEOrderMachine.ChallengeType] = []
@@ -111,7 +111,7 @@ struct CertificateStateMachine: Sendable {
         case fetchRenewalInfo(CertificateJob, IssuedCertificate)
         /// Install these certificates and challenge responses.
         case publish(Published)
-        /// This node has the cluster's records.
+        /// This node has finished its initial sync of the cluster's certificate records.
         case synchronized
         /// The ACME server's clock differs from the local one by this many seconds.
         case clockSkew(Int)
@@ -131,7 +131,9 @@ struct CertificateStateMachine: Sendable {
     static let maxConcurrentJobs = 8
     /// How long a lone node waits before its first order, so that nodes starting together can find each other.
     static let startupDelay = Duration.seconds(3)
-    /// How long a claim waits for members that do not confirm it: one that takes longer is most likely gone.
+    /// How long to wait for members to acknowledge a claim on a certificate job.
+    ///
+    /// Slower members are most likely down.
     static let claimTimeout = Duration.seconds(10)
     /// How long each member has to claim a job before the next in rank may.
     static let claimDelayPerRank = Duration.seconds(10)
@@ -143,7 +145,7 @@ struct CertificateStateMachine: Sendable {
     ///
     /// Some orders take a day, and some never finish.
     static let failuresPerOrder = 8
-    /// The number of distinct failed settings after which backoff applies to all.
+    /// The number of distinct ACME settings that may fail before the backoff also applies to untried ones.
     ///
     /// Each member may have different settings.
     static let maxTriedSettings = 32
@@ -157,7 +159,7 @@ struct CertificateStateMachine: Sendable {
     static let clockTolerance = 300
 
     var localMemberName: String
-    /// Whether there may be other members.
+    /// Whether certificates are shared with a cluster, so other members may exist.
     let isShared: Bool
     var now = Duration.zero
     /// Unix seconds, corrected to the ACME server's clock once that is known.
@@ -176,7 +178,7 @@ struct CertificateStateMachine: Sendable {
     /// Whether the registered email address may differ from the configured one.
     var needsContactUpdate = false
     var otherMembers: [String] = []
-    /// A cache of this node's rank for each job.
+    /// This node's cached position in the order in which members may claim each certificate job.
     var claimRankByJob: [CertificateJob: Int] = [:]
     var isJoined = false
     var joinedAt = Duration.zero
@@ -198,9 +200,9 @@ struct CertificateStateMachine: Sendable {
     var lastChangeByJob: [CertificateJob: Duration] = [:]
     /// When to poll each certificate's renewal information next.
     var renewalInfoDueAt: [CertificateJob: Duration] = [:]
-    /// Whether anything that affects job scheduling has changed since the last review.
+    /// Whether anything that affects certificate job scheduling has changed since the scheduler last ran.
     var needsReview = true
-    /// When the next review is due if nothing changes before.
+    /// The time of the next job scheduler run, unless a state change triggers one sooner.
     var nextReviewAt: Duration?
     var needsAnnouncement = false
     var announcedAt = Duration.seconds(-1)
@@ -217,7 +219,7 @@ struct CertificateStateMachine: Sendable {
     mutating func step(_ moment: EventTime, _ event: Event) -> [Effect] {
         advance(to: moment)
         switch event {
-        // These events rarely change anything, so their handlers set `needsReview` themselves.
+        // These events rarely change anything, so their handlers set `needsScheduling` themselves.
         case .announced, .pulled, .timer: break
         default: needsReview = true
         }

@@ -15,7 +15,7 @@ package final class IssuedCertificates: Sendable {
         var identities: [String: TLSIdentity] = [:]
         /// Self-signed placeholders for missing certificates, by their names.
         var placeholders: [[String]: TLSIdentity] = [:]
-        /// The key of all self-signed certificates.
+        /// The private key shared by all self-signed certificates.
         var key: SigningKey?
         /// The TLS-ALPN-01 challenge contexts by SNI name.
         var alpnChallenges: [String: (answer: String, context: NIOSSLContext)] = [:]
@@ -24,11 +24,11 @@ package final class IssuedCertificates: Sendable {
     /// The ALPN protocol of TLS-ALPN-01 validation (RFC 8737 section 3).
     package static let challengeProtocol = "acme-tls/1"
 
-    /// A placeholder's validity in seconds.
+    /// The validity of a self-signed placeholder certificate in seconds.
     ///
     /// It can be long, since no client trusts it.
     private static let placeholderLifetime = 10 * 365 * 86_400
-    /// The maximum number of names in a placeholder.
+    /// The maximum number of domain names in a self-signed placeholder certificate.
     private static let maxPlaceholderNames = 100
 
     private let state = NIOLockedValueBox(State())
@@ -140,7 +140,7 @@ package final class IssuedCertificates: Sendable {
         return identities + (missing.isEmpty ? [] : [self.placeholder(for: missing)].compactMap(\.self))
     }
 
-    /// A self-signed certificate for a listener that has no name yet; nil when the library fails.
+    /// A self-signed certificate for a listener without domain names, or nil if BoringSSL cannot create it.
     var defaultPlaceholder: TLSIdentity? { self.placeholder(for: ["localhost"]) }
 
     private func placeholder(for names: [String]) -> TLSIdentity? {
@@ -175,7 +175,7 @@ package final class IssuedCertificates: Sendable {
 }
 
 extension TLSIdentity {
-    /// A certificate that was ordered; nil when it cannot be used.
+    /// Loads an ACME-issued certificate and its key, or returns nil if they are invalid.
     fileprivate init?(issued certificate: IssuedCertificate) {
         self.init(name: certificate.name, chain: Array(certificate.chain.utf8), key: Array(certificate.key.utf8))
     }

@@ -19,7 +19,7 @@ struct OrderSettings: Sendable {
     init(_ section: ACMESettings) {
         self.section = section
         let files = section.files
-        // Taken first, so that a file that changes meanwhile is read again.
+        // Stat the files before reading them, so that a concurrent change is detected by the next check.
         self.stamps = files.map { FileStamp(path: $0) }
         self.fingerprint = Self.fingerprint("\(section)", files.map(Self.content))
     }
@@ -48,7 +48,7 @@ struct OrderSettings: Sendable {
 }
 
 extension ACMESettings {
-    /// The files that the section names.
+    /// The paths of the files that the ACME settings reference.
     fileprivate var files: [String] {
         let own = [self.acmeServer.caFile, self.account?.keyFile].compactMap(\.self)
         return switch self.dns?.provider {

@@ -44,7 +44,7 @@ struct RecordStore: Sendable {
     static let maxCount = 30_000
     /// The maximum size of a record's JSON in bytes.
     static let maxRecordSize = 64 << 10
-    /// The highest generation that is accepted, so that there is always a next one.
+    /// The highest record generation accepted, which leaves room to increment it without overflow.
     static let maxGeneration: UInt64 = 1 << 62
 
     private(set) var records: [String: SharedRecord] = [:]
@@ -71,7 +71,7 @@ struct RecordStore: Sendable {
         return true
     }
 
-    /// The hash of the record about a subject; nil when there is none.
+    /// Returns the hash of the record with the key `subject`, or nil if there is none.
     func hash(of subject: String) -> UInt64? { hashes[subject] }
 
     var fingerprints: [UInt64] { Array(hashes.values) }
@@ -89,7 +89,7 @@ struct RecordStore: Sendable {
     }
 }
 
-/// The messages by which members exchange records.
+/// Encodes and decodes the messages with which members sync certificate records.
 enum RecordExchange {
     /// The maximum response size in bytes, unless a single record is larger.
     static let maxSize = 1 << 20
@@ -218,12 +218,12 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     }
 }
 
-/// The state of the current order for a name, or of the last one.
+/// The replicated state of a certificate's current or most recent ACME order.
 struct ACMEOrderState: Codable, Sendable, Equatable {
     /// The member that has claimed the job; nil when none has.
     var owner: String?
     var order: String?
-    /// The key that the certificate will have.
+    /// The private key of the certificate being ordered.
     var key: String?
     /// The key authorizations by challenge token.
     var keyAuthorizations: [String: String]?
@@ -256,11 +256,11 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
     }
 }
 
-/// Times in a record, in seconds since 1970, that can be added and subtracted without an overflow.
+/// The range of Unix timestamps accepted in records, chosen so that time arithmetic cannot overflow.
 private let validTimeRange = -(1 << 40)...(1 << 40)
 
 extension IssuedCertificate {
-    /// Reads the contents of a record; nil when they are not valid.
+    /// Decodes a certificate from a replicated record's JSON, or returns nil if it is invalid.
     init?(record text: [UInt8]) {
         guard let certificate = CanonicalJSON.decode(Self.self, from: text),
             validTimeRange.contains(certificate.notBefore), validTimeRange.contains(certificate.notAfter)
@@ -278,7 +278,7 @@ extension SharedAccount {
 }
 
 extension ACMEOrderState {
-    /// Reads the contents of a record; nil when they are not valid.
+    /// Decodes an order state from a replicated record's JSON, or returns nil if it is invalid.
     init?(record text: [UInt8]) {
         guard let orderState = CanonicalJSON.decode(Self.self, from: text), (0...1 << 40).contains(orderState.failures),
             [orderState.retryAt, orderState.renewAt].allSatisfy({ $0.map(validTimeRange.contains) ?? true })

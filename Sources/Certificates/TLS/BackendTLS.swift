@@ -69,9 +69,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// The TLS context of new connections.
     package var context: NIOSSLContext { self.current.withLockedValue { $0.context } }
 
-    /// Reads the files again and uses them; throws and changes nothing when one is bad.
+    /// Reloads the TLS files, blocking the thread.
     ///
-    /// Blocks.
+    /// If one is invalid, throws and keeps the current state.
     package func load() throws { self.apply(try self.read()) }
 
     /// Reads the files without applying them; blocks.
@@ -228,7 +228,7 @@ extension BackendTLS {
     /// Logs failed backend handshakes, at most once a minute per backend and reason.
     package final class FailureLog: Sendable {
         private static let interval = TimeAmount.minutes(1)
-        /// The maximum number of remembered reasons.
+        /// The maximum number of distinct handshake failures tracked for log throttling.
         private static let limit = 1_024
 
         private let pool: String
@@ -257,7 +257,7 @@ extension BackendTLS {
 }
 
 extension Pool.TLS {
-    /// The protocols that are offered to backends, the preferred one first.
+    /// The ALPN protocols offered to backends, in order of preference.
     fileprivate var protocols: [String] {
         self.negotiatesProtocol ? ["h2", "http/1.1"] : [self.wantsHTTP2 ? "h2" : "http/1.1"]
     }

@@ -4,7 +4,7 @@ import NIOSSL
 /// A backend TLS failure, classified and described for operators.
 package struct BackendTLSError {
     package enum Kind: Equatable {
-        /// The backend's certificate is for other names.
+        /// The backend's certificate does not match the requested host name or address.
         case name
         /// The backend's certificate is untrusted, expired or not yet valid.
         case certificate

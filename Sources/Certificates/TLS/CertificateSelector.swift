@@ -32,7 +32,8 @@ package final class CertificateSelector: Sendable {
         }
     }
 
-    /// The indices of certificates that may be chosen for their key type over an earlier one with the same name.
+    /// The indices of certificates that share a name with an earlier one but have another key type, such as RSA versus
+    /// ECDSA.
     var alternatives: [Int] {
         guard !self.namesByKeyType.isEmpty else { return [] }
         return self.names.indices.filter { index in

@@ -13,7 +13,7 @@ package struct FileContent: Sendable {
     /// - Throws: ``TLSFileError`` when it cannot be read or is too large.
     package init(path: String, maxSize: Int = Self.maxSize) throws(TLSFileError) {
         do throws(FileReadError) {
-            // Only a regular file will do, since files in use are read several times.
+            // Require a regular file, since reloads read it again.
             let file = try FileContents(path: path, maxSize: maxSize, isRegular: true)
             self.bytes = file.bytes
             self.stamp = FileStamp(file.status)

@@ -13,7 +13,7 @@ package enum HandshakeFailure: UInt8, CaseIterable, Sendable {
     case alert
     case closed
     case timeout
-    /// The limit of concurrent handshakes was reached, and this was the oldest.
+    /// This handshake was aborted as the oldest one when the limit of concurrent handshakes was reached.
     case limit
     /// None of the protocols that the client offers (ALPN) is supported here.
     case applicationProtocol

@@ -75,7 +75,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.configured = configured
         self.issued = issued
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
-        // Keep the throttle, since a reload reports file problems itself.
+        // Reuse the log throttle across reloads, because a reload already logs problems with TLS files.
         self.logThrottle = previous?.logThrottle ?? NIOLockedValueBox(RepeatedLogThrottle(interval: 3_600))
         let before = previous?.snapshot
         let isSame = previous?.configured == configured
@@ -93,7 +93,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.current.withLockedValue { $0.generation = generation }
     }
 
-    /// The settings for new connections; its contexts keep their sessions, so that clients may resume.
+    /// The TLS state for new connections.
+    ///
+    /// Its contexts cache TLS sessions, so clients can resume them.
     package var snapshot: Snapshot { self.current.withLockedValue { $0 } }
 
     /// The client certificate requirements, or nil without mutual TLS.
@@ -174,9 +176,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         return identities.count == 1 ? identities[0].chain.first : nil
     }
 
-    /// Reads the files again and uses them; throws and changes nothing when one is bad.
+    /// Reloads the TLS files, blocking the thread.
     ///
-    /// Blocks.
+    /// If one is invalid, throws and keeps the current state.
     package func load() throws {
         let before = self.current.withLockedValue { $0 }
         let new = try Self.load(self.configured, self.issued, previous: before, isReusable: true)
@@ -227,7 +229,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
                 named.append(identity)
             }
         }
-        // The first certificate is the default. External sources may not have supplied any name yet.
+        // The first certificate is the default. Use a placeholder if dynamic sources have not supplied a domain name
+        // yet.
         if identities.isEmpty { identities += [issued.defaultPlaceholder].compactMap(\.self) }
         identities += named
         let caCertificates = try configured.clientCertificates.map { try TLSIdentity.chain(of: $0.caFile) } ?? []
@@ -281,7 +284,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         tls.minimumTLSVersion = configured.minimumVersion.version
         tls.cipherSuites = configured.ciphers.joined(separator: ":")
         tls.curves = TLSSettings.curves
-        // In order of preference.
+        // The ALPN protocols, in order of preference.
         let protocols = configured.offersHTTP2 ? ["h2", "http/1.1"] : ["http/1.1"]
         tls.applicationProtocols = configured.carriesRawTCP ? configured.protocols : protocols
         if let clients = configured.clientCertificates {
@@ -315,7 +318,7 @@ extension Listener.TLS {
 
 /// Settings shared by all TLS contexts.
 enum TLSSettings {
-    /// Mozilla's intermediate settings, in their order.
+    /// The key exchange groups of Mozilla's "intermediate" TLS profile, in its order of preference.
     static let curves: [NIOTLSCurve] = [.x25519_MLKEM768, .x25519, .secp256r1, .secp384r1]
 }
 

@@ -3,7 +3,7 @@ import Base
 /// Looks up a certificate by SNI name: first an exact match, then a wildcard match.
 struct ServerNameIndex: Sendable, Equatable {
     private var exact: [String: Int] = [:]
-    /// Indices by what follows `*.` in a wildcard.
+    /// Certificate indices, keyed by the part of a wildcard name after `*.`.
     private var wildcards: [String: Int] = [:]
     /// The first certificate for an IP address, used for clients that send no SNI.
     private var addressIndex: Int?

@@ -27,7 +27,7 @@ package enum SubjectFormatter {
         }
         let text = Array(parts.reversed().joined(separator: ",").utf8)
         guard text.count > self.maxSize else { return String(decoding: text, as: UTF8.self) }
-        // An escape is not cut in half, since it would change what follows.
+        // Do not truncate inside an escape sequence, which would change the meaning of the following character.
         let cut = text.prefix(self.maxSize)
         let end = cut.suffix(2).firstIndex(of: UInt8(ascii: "\\")) ?? cut.endIndex
         return String(decoding: cut[..<end], as: UTF8.self)

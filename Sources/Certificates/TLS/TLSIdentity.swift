@@ -5,7 +5,7 @@ import NIOSSL
 
 /// A certificate with its chain and its key, read from its files.
 package struct TLSIdentity: Sendable {
-    /// The source files.
+    /// The paths of the certificate and private key files.
     package let files: CertificateFiles
     let chain: [NIOSSLCertificate]
     let key: NIOSSLPrivateKey

@@ -6,7 +6,9 @@ package protocol WatchedFiles: Sendable {
     /// The files, and their state when they were last read.
     var watch: NIOLockedValueBox<FileWatch> { get }
 
-    /// Reads the files again and uses them; throws and changes nothing when one is bad. Blocks.
+    /// Reloads the files, blocking the thread.
+    ///
+    /// If one is invalid, throws and keeps the current state.
     func load() throws
 }
 
@@ -16,10 +18,10 @@ package protocol ExpiringFiles: WatchedFiles {
     func expiryNotices(at now: Int) -> [String]
 }
 
-/// The state of files when they were read last.
+/// The metadata of watched files at their last read, used to detect changes.
 package struct FileWatch: Sendable {
     fileprivate var stamps: [String: FileStamp?]
-    /// Whether the last check found a change that could not be used, and that was not reported so far.
+    /// Whether the last reload of changed files failed and the error has not been reported yet.
     fileprivate var hasUnreportedError = false
     /// Whether the loaded state is older than the files.
     fileprivate var isStale = false

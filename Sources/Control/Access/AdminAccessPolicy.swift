@@ -11,7 +11,7 @@ struct AdminAccessPolicy: Sendable {
 
     private let isSocket: Bool
     private let access: Configuration.AdminAccess
-    /// nil if no token is needed.
+    /// The bearer tokens from `admin.token_file`, or nil if this address requires none.
     private let tokens: AdminTokens?
     /// The tokens that authorize rollouts.
     ///
@@ -131,7 +131,7 @@ struct AdminAccessPolicy: Sendable {
         return (name.hasSuffix(".") ? String(name.dropLast()) : name).lowercased()
     }
 
-    /// A `Host` may leave out the port of its scheme.
+    /// Parses a `Host` header value, in which the port is optional.
     private static func endpoint(in host: String) -> Endpoint? {
         Endpoint(text: host) ?? Endpoint(text: host + ":80")
     }

@@ -29,7 +29,7 @@ package final class AdminTokens: Sendable {
         let parts = authorization[0].split(separator: " ", maxSplits: 1)
         guard parts.count == 2, parts[0].lowercased() == "bearer" else { return false }
         let given = Array(parts[1].drop { $0 == " " }.utf8)
-        // All tokens are compared, even after one has matched.
+        // Compare all tokens even after a match, so timing does not reveal which one matched.
         return tokens.withLock { $0 }.reduce(false) { found, expected in
             Self.constantTimeEquals(expected, given) || found
         }

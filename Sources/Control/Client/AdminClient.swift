@@ -86,7 +86,7 @@ package struct AdminClient: Sendable {
         try decode(CertificatesDocument.self, from: get("/v1/certificates")).certificates
     }
 
-    /// Orders a new certificate for a name.
+    /// Makes the node order a new ACME certificate for a domain name.
     package func renewCertificate(_ name: String) throws(AdminClientError) {
         _ = try body(of: exchange(command: "POST", RenewalPath.text(name), "{}"))
     }

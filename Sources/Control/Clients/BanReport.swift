@@ -1,6 +1,6 @@
 /// An active ban or operator-set rate limit.
 package struct BanReport: Sendable, Equatable, JSONRecord {
-    /// An address, a network, or `key-` and a hash.
+    /// The banned client: an IP address, a CIDR network, or `key-` followed by the hash of its ban key.
     package var client = ""
     /// The allowed requests per minute, or nil for a full ban.
     package var limit: Int?

@@ -2,7 +2,7 @@ import Base
 package import Statistics
 
 extension ReportFormatter {
-    /// A line of `apus tail`; its time is UTC.
+    /// Formats a request as one line of `apus tail`, with the time in UTC.
     package static func line(of request: RequestRecord) -> String {
         func digits(_ number: UInt64, _ width: Int) -> String {
             String(repeating: "0", count: max(0, width - "\(number)".count)) + "\(number)"

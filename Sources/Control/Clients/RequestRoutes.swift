@@ -3,7 +3,7 @@ import HTTPWire
 import NIOHTTP1
 import Statistics
 
-/// `/v1/requests` and `/v1/top`.
+/// The admin API routes `/v1/requests` (live request samples) and `/v1/top` (top clients and paths).
 enum RequestRoutes {
     private typealias Rejection = RouteTable.Rejection
 

@@ -7,7 +7,7 @@ enum BackendListCommandBody {
     private static let exampleBody = #"{"address": "10.0.1.10:8000"}"#
     private static let weightRange = 0...256
 
-    /// The body of the command that adds a backend.
+    /// Parses the JSON body of a request that adds a backend to a pool.
     static func parseAddition(_ bytes: [UInt8], to pool: String) throws(CommandBody.ParseError) -> BackendListCommand {
         let object = try CommandBody.parseObject(bytes, keys: ["address", "weight", "expires"], sample: exampleBody)
         guard case .string(let address)? = object["address"] else {
@@ -28,7 +28,7 @@ enum BackendListCommandBody {
         )
     }
 
-    /// The body of the command that removes a backend; it may be missing.
+    /// Parses the optional JSON body of a request that removes a backend from a pool.
     static func parseRemoval(_ bytes: [UInt8], of path: BackendPath) throws(CommandBody.ParseError)
         -> BackendListCommand
     {
@@ -55,7 +55,7 @@ enum BackendListCommandBody {
         return try CommandBody.parseExpiry(value)
     }
 
-    /// Keys without a value are left out.
+    /// The JSON request body, from which nil properties are omitted.
     private struct Body: Encodable {
         var address: String?
         var weight: Int?

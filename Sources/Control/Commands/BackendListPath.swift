@@ -3,12 +3,12 @@ enum BackendListPath {
     private static let prefix = "/v1/pools/"
     private static let suffix = "/backends"
 
-    /// Whether a path matches the pattern, without validating the name.
+    /// Whether a path has the form `/v1/pools/{pool}/backends`, without validating the pool name.
     static func matches(_ path: String) -> Bool { poolSegment(of: path) != nil }
 
     static func text(_ pool: String) -> String { prefix + AdminPathSegment.encoded(pool) + suffix }
 
-    /// The pool's name in a path that matches.
+    /// Extracts and percent-decodes the pool name from a backend list path.
     static func pool(in path: String) throws(CommandBody.ParseError) -> String {
         guard let name = poolSegment(of: path).flatMap(AdminPathSegment.decoded) else {
             throw AdminPathSegment.decodingError

@@ -26,7 +26,7 @@ struct BackendPath: Equatable {
         self.init(pool: pool, backend: backend)
     }
 
-    /// Whether a path matches the pattern, without validating the names.
+    /// Whether a path has the form `/v1/pools/{pool}/backends/{backend}`, without validating the names.
     static func matches(_ path: String) -> Bool { parts(of: path) != nil }
 
     var text: String {

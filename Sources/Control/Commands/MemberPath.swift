@@ -2,7 +2,7 @@
 enum MemberPath {
     private static let prefix = "/v1/members/"
 
-    /// Whether a path matches the pattern, without validating the name.
+    /// Whether a path has the form `/v1/members/{member}`, without validating the member name.
     static func matches(_ path: String) -> Bool { path.hasPrefix(prefix) && path.count > prefix.count }
 
     static func text(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) }

@@ -23,9 +23,9 @@ struct DashboardSession: Sendable {
     /// The link's single-use key, or nil once it has been used.
     private var key: String?
 
-    /// Creates a session.
+    /// Creates a dashboard session.
     ///
-    /// All three values must be unguessable.
+    /// The path prefix, link key and cookie secret must be unguessable.
     init(pathPrefix: String, key: String, secret: String) {
         self.pathPrefix = "/\(pathPrefix)/"
         self.key = key

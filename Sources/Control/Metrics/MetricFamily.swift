@@ -16,7 +16,7 @@ package struct MetricFamily: Sendable, Equatable {
     package enum Kind: String, Sendable, Equatable {
         /// Increases monotonically from 0 at process start.
         case counter
-        /// Goes up and down.
+        /// A metric whose value can increase and decrease.
         case gauge
         case histogram
     }
@@ -36,7 +36,9 @@ package struct Metric<Record>: Sendable {
     private let kind: MetricFamily.Kind
     private let samples: @Sendable (Record) -> [MetricSample]
 
-    /// `value` returns nil for a record without a sample.
+    /// Defines a counter metric.
+    ///
+    /// A record for which `value` returns nil produces no sample.
     package static func counter(
         _ name: String,
         _ help: String,
@@ -93,7 +95,7 @@ package struct Metric<Record>: Sendable {
         Metric(name: name, help: help, kind: .histogram) { [MetricSample(.histogram(value($0)))] }
     }
 
-    /// The metric with the samples of all records, each under the record's labels.
+    /// Builds the metric family from all records, adding each record's labels to its samples.
     fileprivate func family(_ records: [(labels: [MetricSample.Label], record: Record)]) -> MetricFamily {
         let all = records.flatMap { labels, record in
             samples(record).map { MetricSample(labels + $0.labels, $0.value) }

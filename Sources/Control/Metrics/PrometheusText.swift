@@ -4,10 +4,10 @@ import Statistics
 ///
 /// <https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format>
 package enum PrometheusText {
-    /// The media type of what ``render(_:)`` writes.
+    /// The `Content-Type` of the Prometheus text format.
     package static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
-    /// Writes families in their order; linear in the size of the output.
+    /// Renders metric families as Prometheus text, in the given order and in time linear in the output size.
     package static func render(_ families: [MetricFamily]) -> String {
         var text = ""
         for family in families where !family.samples.isEmpty {

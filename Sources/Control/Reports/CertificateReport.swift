@@ -7,7 +7,7 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     ///
     /// Negative if it has expired, nil if there is none.
     package var expiresSeconds: Int?
-    /// Seconds until the next order, or 0 if one is due.
+    /// Seconds until the next ACME order, or 0 if renewal is due.
     package var renewalSeconds: Int?
     /// The member that is currently ordering a certificate, if any.
     package var orderedBy: String?

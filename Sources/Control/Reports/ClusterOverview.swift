@@ -39,9 +39,9 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
     package var node = ""
     /// The snapshot time in Unix seconds.
     package var time = 0.0
-    /// The member whose report this is; nil for the sum of all.
+    /// The member that these statistics describe, or nil for cluster totals.
     package var member: String?
-    /// Nil on a standalone node.
+    /// The responding node's cluster membership status, or nil on a standalone node.
     package var cluster: ClusterStatus?
     /// All known members, sorted by name.
     package var members: [MemberReport] = []
@@ -50,7 +50,7 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
     /// Live members whose release is too old to report statistics.
     package var outdatedMembers: [String] = []
     package var report = NodeReport()
-    /// Nil before the first rollout.
+    /// The state of configuration rollouts, or nil before the first rollout.
     package var rollouts: RolloutsDocument?
     /// The reason the caller may not send commands, or nil if it may.
     var commandRejectionReason: String?

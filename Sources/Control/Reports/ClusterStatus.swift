@@ -5,7 +5,7 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     package var keyID: String?
     /// Whether the operator explicitly disabled gossip encryption.
     package var insecure = false
-    /// Whether the state was pulled from another member since the node started.
+    /// Whether this node has pulled the cluster state from another member since it started.
     package var joined = false
     /// Whether seeds are configured but no other member is known to be alive.
     ///
@@ -20,9 +20,9 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     /// Nil from releases without protocol versions.
     package var protocolNumber: Int?
 
-    /// Seeds that are not in the cluster.
+    /// Configured seed addresses that are not cluster members, each with the reason.
     ///
-    /// Nil if not reported.
+    /// Nil if the node does not report them.
     package var missingSeeds: [PeerProblem]?
     /// Live members to which some of this node's traffic is blocked.
     ///

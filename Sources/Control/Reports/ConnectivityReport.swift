@@ -65,7 +65,7 @@ package struct ConnectivityReport: Sendable, Equatable, Codable {
     package var members: [Member]
     /// The number of paths on which both UDP and TCP get through.
     package var passingPathCount: Int
-    /// The paths from responding members that did not pass.
+    /// The member-to-member paths on which UDP or TCP is blocked or unverified, as reported by the responding members.
     package var failedPaths: [FailedPath]
 
     private enum CodingKeys: String, CodingKey { case members, passingPathCount = "passing", failedPaths = "faults" }

@@ -7,7 +7,7 @@ struct JSONBuffer {
         let isObject: Bool
         /// The container's start offset in `bytes`.
         let start: Int
-        /// The index of its first member in `members`.
+        /// The index in `members` of the container's first key-value pair.
         let firstMember: Int
     }
 
@@ -20,7 +20,7 @@ struct JSONBuffer {
 
     private(set) var bytes: [UInt8] = []
     private var openContainers: [OpenContainer] = []
-    /// The members of all open objects.
+    /// The key-value pairs of all JSON objects that are still open.
     private var members: [Member] = []
 
     /// The number of open objects and arrays.
@@ -62,7 +62,7 @@ struct JSONBuffer {
         }
     }
 
-    /// Ends the latest member of the innermost object.
+    /// Ends the current key-value pair of the innermost open JSON object.
     private mutating func endMember() {
         if let last = openContainers.last, members.count > last.firstMember {
             members[members.count - 1].end = bytes.count

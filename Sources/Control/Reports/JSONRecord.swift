@@ -64,32 +64,32 @@ package struct JSONFields {
         try output.writer.encode(value, for: name, depth: output.depth)
     }
 
-    /// Codes a required field, which every release writes.
+    /// Encodes or decodes a required JSON field, which every release writes.
     mutating func value<Value: Codable>(_ name: String, _ value: inout Value) throws {
         if let input { value = try input.decode(Value.self, forKey: Key(stringValue: name)) }
         try write(name, value)
     }
 
-    /// Codes an optional field.
+    /// Encodes or decodes an optional JSON field.
     ///
     /// Nil is omitted in a ``TrafficDocument`` and encoded as null elsewhere.
     mutating func value<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         if includesTraffic { try optional(name, &value) } else { try nullable(name, &value) }
     }
 
-    /// Codes a field that older releases omit, in which case it decodes as `missing`.
+    /// Encodes or decodes a JSON field that older releases omit, in which case it decodes as `missing`.
     mutating func defaulted<Value: Codable>(_ name: String, _ value: inout Value, missing: Value) throws {
         if let input { value = try input.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) ?? missing }
         try write(name, value)
     }
 
-    /// Codes an optional field that is null when nil, so scripts can rely on the key.
+    /// Encodes or decodes an optional JSON field that is null when nil, so scripts can rely on the key.
     mutating func nullable<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         try optional(name, &value)
         if value == nil { try write(name, value) }
     }
 
-    /// Codes an optional field that is omitted when nil.
+    /// Encodes or decodes an optional JSON field that is omitted when nil.
     mutating func optional<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         if let input { value = try input.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) }
         if let value { try write(name, value) }

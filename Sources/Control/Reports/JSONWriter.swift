@@ -28,7 +28,7 @@ final class JSONWriter: Encoder {
         return buffer.depth
     }
 
-    /// Writes a member of the object at a depth.
+    /// Writes a key-value pair into the open JSON object at the given nesting depth.
     func encode(_ value: some Encodable, for key: String, depth: Int) throws {
         buffer.beginMember(key, depth: depth)
         try encode(value)
@@ -77,7 +77,7 @@ extension JSONWriter: SingleValueEncodingContainer {
         let (depth, start) = (buffer.depth, buffer.bytes.count)
         try value.encode(to: self)
         buffer.end(downTo: depth)
-        // The value has no properties.
+        // A value that wrote nothing has no properties, so encode it as an empty object.
         if buffer.bytes.count == start { buffer.append(literal: "{}") }
     }
 }

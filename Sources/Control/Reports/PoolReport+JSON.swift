@@ -27,7 +27,7 @@ extension PoolReport: JSONRecord {
 }
 
 extension PoolReport {
-    /// A backend that needs attention.
+    /// A backend that is down or has the highest failure rate in its pool.
     private struct FailingBackend: Codable {
         var backend: String
         var state: BackendReport.State

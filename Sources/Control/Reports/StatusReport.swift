@@ -16,7 +16,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
     package var inFlight = 0
     /// The number of live members including this node, which is 1 on a standalone node.
     package var memberCount = 0
-    /// Nil on a standalone node.
+    /// The node's cluster membership status, or nil on a standalone node.
     package var cluster: ClusterStatus?
     /// The listeners with the addresses they are bound to.
     package var listeners: [ListenerAddress] = []

@@ -1,7 +1,9 @@
 import Base
 
 extension ReportFormatter {
-    /// The lines of `apus rollout list`; `now` is the time in seconds since 1970.
+    /// Formats the output of `apus rollout list`.
+    ///
+    /// `now` is in Unix seconds.
     package static func rollouts(_ report: RolloutsDocument, now: Double) -> [String] {
         var rollouts = TextTable([("NUMBER", .left), ("STATE", .left), ("AGO", .left), ("BY", .left), ("NOTE", .left)])
         for (index, rollout) in report.rollouts.enumerated() {
@@ -26,8 +28,8 @@ extension ReportFormatter {
     package static func servedRevision(by member: RolloutsDocument.Member) -> String {
         switch member.participation {
         case .participating: member.revision.map { "\($0)" } ?? "no shared revision"
-        case .notConfigured: "local file: no rollout section"
-        case .unsupported: "local file: an earlier release, or no cluster.key_file"
+        case .notConfigured: "local configuration (rollouts not enabled)"
+        case .unsupported: "local configuration (rollouts require a newer release or cluster.key_file)"
         case .unresponsive: "no response"
         }
     }

@@ -20,9 +20,9 @@ package struct RolloutReport: Sendable, Equatable, Codable {
     package var steps: [Step]
     package var startedAt: Double
     package var endedAt: Double?
-    /// The author.
+    /// The operator who started the rollout.
     ///
-    /// It is omitted with `note` and `reasons` for callers without rollout access, because errors quote the
+    /// Like `note` and `reasons`, it is omitted for callers without rollout access, because errors quote the
     /// configuration.
     package var author: String?
     package var note: String?
@@ -85,7 +85,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 
     /// The rollouts, starting with the current one.
     package var rollouts: [RolloutReport]
-    /// The revision served by hosts that no running rollout has reached.
+    /// The configuration revision served by all hosts that a running rollout has not updated yet.
     package var stableRevision: Int?
     package var members: [Member]
     /// A description of what the running rollout is waiting for.
@@ -134,7 +134,7 @@ package struct RolloutCommandError: Error {
 /// Lists and starts rollouts for the admin API.
 package protocol RolloutAdmin: Sendable {
     func report() async -> RolloutsDocument
-    /// Receives the next chunk of a packed bundle.
+    /// Receives the next chunk of a configuration bundle upload.
     func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
     /// Starts or aborts a rollout and returns its ID.
     func begin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64

@@ -68,7 +68,9 @@ package final class AdminServer: Service {
         }
     }
 
-    /// Serves; throws ``ControlServerError`` when it cannot listen on all addresses.
+    /// Runs the admin API until shutdown.
+    ///
+    /// Throws ``ControlServerError`` if any address cannot be bound.
     package func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for server in servers { group.addTask { try await server.run() } }

@@ -4,7 +4,7 @@ import NIOHTTP1
 enum RenewalPath {
     private static let (prefix, suffix) = ("/v1/certificates/", "/renew")
 
-    /// Whether a path matches the pattern, without validating the name.
+    /// Whether a path has the form `/v1/certificates/{name}/renew`, without validating the domain name.
     static func matches(_ path: String) -> Bool {
         path.hasPrefix(prefix) && path.hasSuffix(suffix) && path.count > prefix.count + suffix.count
     }

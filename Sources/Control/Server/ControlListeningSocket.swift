@@ -7,7 +7,7 @@ struct ControlListeningSocket {
     let descriptor: CInt
     /// Whether the address is not yet assigned to the host, as with a keepalived floating IP.
     private(set) var usesFreeBind = false
-    /// The file of a Unix socket.
+    /// The socket file's path, or nil for a TCP socket.
     private let path: String?
 
     /// Opens, binds and listens; throws `IOError` or ``UnixSocketFile/PrepareError``.

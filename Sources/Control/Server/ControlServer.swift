@@ -26,7 +26,7 @@ final class ControlServer: Sendable {
 
     private let name: String
     private let endpoint: Endpoint
-    /// Inherited sockets, which take precedence over the address.
+    /// Inherited listening sockets, which are used instead of binding `endpoint`.
     private let inherited: Inherited
     private let connections: OpenConnections
     private let logger: Logger

@@ -47,7 +47,9 @@ package final class HealthServer: Service {
         get async throws { try await server.boundAddress }
     }
 
-    /// Serves; throws ``ControlServerError`` when it cannot listen.
+    /// Runs the health server until shutdown.
+    ///
+    /// Throws ``ControlServerError`` if it cannot listen.
     package func run() async throws {
         try await server.run()
     }

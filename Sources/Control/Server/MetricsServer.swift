@@ -27,7 +27,9 @@ package final class MetricsServer: Service {
         get async throws { try await server.boundAddress }
     }
 
-    /// Serves; throws ``ControlServerError`` when it cannot listen.
+    /// Runs the metrics server until shutdown.
+    ///
+    /// Throws ``ControlServerError`` if it cannot listen.
     package func run() async throws {
         try await server.run()
     }

@@ -39,7 +39,9 @@ final class OpenConnections: Sendable {
     /// Whether another connection can be accepted, if necessary by evicting an idle one.
     var hasCapacity: Bool { state.withLock { $0.count - $0.evicting.count < max || !$0.idle.isEmpty } }
 
-    /// Serves a connection; its descriptor belongs to the event loop from then on.
+    /// Starts serving an accepted connection.
+    ///
+    /// The event loop takes ownership of the descriptor.
     func add(_ descriptor: CInt) {
         let evicted = state.withLock { state -> (any Channel)? in
             state.count += 1

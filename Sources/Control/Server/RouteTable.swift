@@ -49,13 +49,13 @@ struct RouteTable: Sendable {
 
     enum Path: Sendable, Equatable {
         case exactly(String)
-        /// Any ``BackendPath``.
+        /// Matches `/v1/pools/{pool}/backends/{backend}`.
         case backend
-        /// Any ``MemberPath``.
+        /// Matches `/v1/members/{member}`.
         case member
-        /// Any ``RenewalPath``.
+        /// Matches `/v1/certificates/{name}/renew`.
         case renewal
-        /// Any ``BackendListPath``.
+        /// Matches `/v1/pools/{pool}/backends`.
         case backendList
 
         func matches(_ path: String) -> Bool {

@@ -1,5 +1,5 @@
 extension ReportFormatter {
-    /// The lines of `apus backend list`.
+    /// Formats the output of `apus backend list`.
     package static func backendListOverrides(_ additions: [BackendListOverrideReport]) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("ADDRESS", .left), ("CHANGE", .left), ("WEIGHT", .right), ("ENDS IN", .left),

@@ -1,5 +1,5 @@
 extension ReportFormatter {
-    /// The lines of `apus certificates`.
+    /// Formats the output of `apus certificates`.
     package static func certificates(_ certificates: [CertificateReport]) -> [String] {
         var table = TextTable([
             ("NAME", .left), ("EXPIRES IN", .left), ("NEXT ORDER IN", .left), ("ISSUER", .left), ("CHALLENGE", .left),

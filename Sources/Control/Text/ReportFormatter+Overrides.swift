@@ -1,5 +1,5 @@
 extension ReportFormatter {
-    /// The lines of `apus overrides`.
+    /// Formats the output of `apus overrides`.
     ///
     /// `now` is in Unix seconds.
     package static func overrides(_ overrides: [OverrideReport], now: Double) -> [String] {
@@ -20,7 +20,7 @@ extension ReportFormatter {
 
     private static func expiryDescription(of report: OverrideReport) -> String {
         let time = report.expiresSeconds.map { "in \(formatDuration(seconds: $0))" }
-        let address = report.endsWithAddress ? "when its address leaves" : nil
+        let address = report.endsWithAddress ? "when its address leaves the pool" : nil
         let ends = [time, address].compactMap(\.self)
         return ends.isEmpty ? "when removed" : ends.joined(separator: ", or ")
     }

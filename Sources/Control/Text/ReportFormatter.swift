@@ -2,7 +2,7 @@ package import Statistics
 
 /// Formats reports as text and tables for the terminal.
 package enum ReportFormatter {
-    /// The lines of `apus status`.
+    /// Formats the output of `apus status`.
     package static func status(_ report: StatusReport) -> [String] {
         var summary = TextTable([("Node", .left), (report.name, .left)])
         if let instance = report.instance { summary.add(["Instance", "\(instance)"]) }
@@ -62,7 +62,7 @@ package enum ReportFormatter {
         }
     }
 
-    /// The lines of `apus members`.
+    /// Formats the output of `apus members`.
     package static func members(_ members: [MemberReport]) -> [String] {
         var table = TextTable([
             ("MEMBER", .left), ("STATE", .left), ("READY", .left), ("ADDRESS", .left), ("HOST", .left), ("ZONE", .left),
@@ -86,7 +86,7 @@ package enum ReportFormatter {
         member.tcpOnly ? "\(member.state.rawValue) (TCP only)" : member.state.rawValue
     }
 
-    /// Whether a member should receive traffic, in a word.
+    /// Returns a one-word label for a member's readiness.
     package static func readiness(of member: MemberReport) -> String {
         member.draining ? "draining" : member.ready ? "yes" : "no"
     }

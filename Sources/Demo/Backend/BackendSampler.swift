@@ -1,7 +1,7 @@
 import NIOCore
 import Terminal
 
-/// Samples a backend at each shared tick and prints reports.
+/// Samples a demo backend's in-flight count every 10 ms and prints reports.
 ///
 /// Confined to its event loop.
 final class BackendSampler {

@@ -7,8 +7,8 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
     /// A short description for display.
     var behaviour: String {
         switch self {
-        case .steady: "40 ms, 8 at a time"
-        case .slow: "80 ms, 8 at a time"
+        case .steady: "40 ms, 8 concurrent"
+        case .slow: "80 ms, 8 concurrent"
         case .weak: "slows with load; max 3"
         case .flaky: "40 ms; fails 2 s of 5"
         }

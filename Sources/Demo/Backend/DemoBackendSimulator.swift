@@ -42,7 +42,7 @@ final class DemoBackendSimulator {
             failures += 1
             return .hangUp
         }
-        // Between 0.5 and 1.5 times the mean.
+        // The service time varies between 0.5 and 1.5 times its mean.
         let factor = 0.5 + difficulty
         func work(_ milliseconds: Double) -> TimeAmount { .microseconds(Int64(milliseconds * factor * 1_000)) }
         switch kind {

@@ -6,9 +6,7 @@ import NIOPosix
 ///
 /// Confined to its event loop.
 final class LoadEngine {
-    /// The maximum number of in-flight requests.
-    ///
-    /// More would only measure queueing.
+    /// The maximum number of in-flight requests, beyond which the results would measure only queueing delay.
     static let maxInFlight = 400
     /// The maximum number of overdue requests sent at once after a stall.
     private static let maxCatchUpRequests = 100
@@ -80,7 +78,7 @@ final class LoadEngine {
         while nextArrival <= now, rate > 0, !isEnding {
             if count < Self.maxCatchUpRequests { startRequest(now) }
             count += 1
-            // At least a microsecond, though the logarithm may be 0.
+            // Inter-arrival times are exponentially distributed, with a minimum of one microsecond.
             let gap = -log(Double.random(in: Double.leastNormalMagnitude...1, using: &random))
             nextArrival = nextArrival + .microseconds(max(1, Int64(gap * 1_000_000 / Double(rate))))
         }

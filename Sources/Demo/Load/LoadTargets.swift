@@ -23,7 +23,7 @@ struct LoadTargets {
         targets = shares.map { Target(share: max(0, $0), port: 0) }
     }
 
-    /// Applies the commands that concern nodes.
+    /// Updates the targets after a command that reports new ports, a killed node or a restarted node.
     mutating func apply(_ order: LoadGeneratorCommand) {
         switch order {
         case .ports(let ports):

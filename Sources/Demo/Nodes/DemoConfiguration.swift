@@ -11,7 +11,7 @@ struct DemoConfiguration {
     var backends: [(kind: DemoBackendKind, port: Int)]
     var adminSocket: String
     var stateDirectory: String
-    /// Nil for a standalone node.
+    /// The `cluster` section of the configuration, or nil for a standalone node.
     var cluster: ClusterSection?
 
     var yaml: String {

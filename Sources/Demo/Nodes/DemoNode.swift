@@ -10,10 +10,10 @@ final class DemoNode {
     private(set) var process: ChildProcess?
     /// The listener's port, or 0 until the node is ready.
     private(set) var port = 0
-    /// Nil until the node is ready.
+    /// The URL of the node's dashboard, or nil until the node is ready.
     private(set) var dashboardURL: String?
     private var reader: LineReader?
-    /// Nil for a standalone node, and until the node has started.
+    /// The node's gossip address, or nil if it is standalone or has not started yet.
     private(set) var gossipAddress: String?
 
     init(name: String, files: DemoFiles) {

@@ -10,7 +10,7 @@ package enum ParentWatch {
         line: @escaping @Sendable (String) -> Void = { _ in },
         end: @escaping @Sendable () -> Void
     ) {
-        // Without the thread nothing would ever end this process.
+        // Without the stdin reader thread, this process would outlive its parent.
         precondition(DetachedThread.start { self.listen(line, end) } == 0, "cannot start a thread")
     }
 

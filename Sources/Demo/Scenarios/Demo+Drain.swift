@@ -12,21 +12,21 @@ extension Demo {
         try sendBackendCommand(.drain(true), kind, at: drainer)
         let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
         eventLog.log(
-            "drain of \(target) requested via \(drainer.name), \(inFlight) in flight there: "
-                + DemoNumberFormat.outcome(took, "applied on all three")
+            "drain of \(target) requested via \(drainer.name), \(inFlight) requests in flight: "
+                + DemoNumberFormat.outcome(took, "applied on all nodes")
         )
         let idle = try wait(atMost: .seconds(5)) { self.inFlight(at: kind) == 0 }
         if idle == nil {
             eventLog.log("  the backend still has requests in flight")
         } else {
             let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
-            eventLog.log("  nothing in flight there any more after \(took); none was cut off")
+            eventLog.log("  backend drained after \(took); no request was aborted")
         }
         try keepRunning(until: due - max(.zero, due - began) * 0.3)
         try sendBackendCommand(.drain(false), kind, at: undrainer)
         let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
         eventLog.log(
-            "  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all three"))"
+            "  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all nodes"))"
         )
         try keepRunning(until: due)
     }

@@ -18,19 +18,19 @@ extension Demo {
         let watchers = others.map(\.name).joined(separator: " and ")
         if try waitForState(of: node, among: others, atMost: .seconds(5), where: { $0 != .alive }) {
             let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - killed)
-            eventLog.log("  \(watchers) suspect it after \(took); its clients failed over to them")
+            eventLog.log("  \(watchers) suspect the node after \(took); its clients failed over to them")
         }
         if try waitForState(of: node, among: others, atMost: .seconds(10), where: { $0 == .dead }) {
             eventLog.log(
-                "  they declare it dead after \(DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - killed))"
+                "  node declared dead after \(DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - killed))"
             )
             logCounts(of: others)
         } else {
-            eventLog.log("  they did not declare it dead within 10 s")
+            eventLog.log("  the killed node was not declared dead within 10 s")
         }
         // Only requests in flight at the kill were lost. Later ones went to other nodes.
         let cut = (loadGenerator?.report.lostToKill ?? 0) - cutBefore
-        eventLog.log("  \(cut) requests were cut off with it; all later ones went to the others")
+        eventLog.log("  \(cut) in-flight requests were lost; later requests went to the surviving nodes")
         try keepRunning(until: began + max(.zero, due - began) * 0.75)
         try restart(node)
         try keepRunning(until: due)
@@ -44,7 +44,7 @@ extension Demo {
         let ready = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
         let joined = try wait(atMost: .seconds(5)) { self.nodes.allSatisfy { self.seesAllMembersAlive($0) } }
         let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
-        let outcome = joined == nil ? "not all see it yet" : "all see it after \(took)"
+        let outcome = joined == nil ? "not yet seen by all nodes" : "rejoined after \(took)"
         eventLog.log("  \(node.name) started again: ready after \(ready), its clients are back; \(outcome)")
     }
 
@@ -72,6 +72,6 @@ extension Demo {
         let counted = reports.map { $0.reduce(0) { $0 + $1.inFlight.cluster } }
         let text = zip(others, counted).map { "\($0.name) counts \($1)" }.joined(separator: ", ")
         let sum = own.reduce(0, +)
-        eventLog.log("  its load no longer counts: in flight cluster-wide, \(text); the two have \(sum) themselves")
+        eventLog.log("  cluster-wide in-flight count excludes the dead node: \(text); actual total \(sum)")
     }
 }

@@ -17,7 +17,7 @@ extension Demo {
         let took = try waitForAll { $0.weight == weight && $0.name == kind.rawValue }
         eventLog.log(
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
-                + DemoNumberFormat.outcome(took, "applied on all three")
+                + DemoNumberFormat.outcome(took, "applied on all nodes")
         )
         let second = requestsByNode()
         try keepRunning(until: due - length * 0.1)
@@ -28,7 +28,7 @@ extension Demo {
         )
         try sendBackendCommand(.weight(nil), kind, at: node)
         let undone = try waitForAll { $0.weight == kind.weight && $0.name == kind.rawValue }
-        eventLog.log("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
+        eventLog.log("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all nodes"))")
         try keepRunning(until: due)
     }
 

@@ -6,7 +6,9 @@ struct RequestSplit {
     /// The requests in the interval, by node and backend.
     let counts: [[String: Int]]
 
-    /// The difference between two readings; a node that was restarted counts from its restart.
+    /// Computes the requests between two counter snapshots.
+    ///
+    /// A restarted node counts from its restart.
     init(from first: [[String: Int]], to second: [[String: Int]]) {
         counts = zip(first, second).map { first, second in
             Dictionary(

@@ -42,7 +42,7 @@ struct DemoScript: Equatable {
         }
         omittedScenarios = DemoScenario.allCases.filter { !scenarios.contains($0) }
         scenarios = DemoScenario.allCases.filter(scenarios.contains)
-        // Distribute the time above the minimums in proportion to the extra time that each scenario prefers.
+        // Distribute spare time among the scenarios in proportion to their preferred minus their minimum duration.
         let wanted = scenarios.reduce(Self.warmUp) { $0 + $1.length }
         let part = min(1, (all - least) / max(wanted - least, .nanoseconds(1)))
         func between(_ low: Duration, _ high: Duration) -> Duration { low + (high - low) * part }

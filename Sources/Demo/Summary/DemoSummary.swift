@@ -5,7 +5,7 @@ struct DemoSummary {
     var load: LoadResults
     /// Each backend's final report.
     var backends: [(kind: DemoBackendKind, line: DemoBackendReport)]
-    /// Nil if the comparison did not run.
+    /// The results of clustered versus standalone nodes, or nil if that scenario did not run.
     var comparison: DemoComparison?
     var omittedScenarios: [DemoScenario]
     var elapsed: Duration
@@ -48,7 +48,7 @@ struct DemoSummary {
                 + "(\(DemoNumberFormat.count(load.responsesByStatusClass[4])) got 5xx, \(DemoNumberFormat.count(load.noResponseCount)) got no response)",
         ])
         totals.add([
-            "cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (on purpose; not among the failures)",
+            "cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (expected; not counted as failures)",
         ])
         totals.add(["failed over", "\(DemoNumberFormat.count(load.failedOver))"])
         if load.skipped > 0 {

@@ -15,9 +15,9 @@ final class BanListRefresher: Sendable {
     private static let retryDelay = Duration.seconds(60)
 
     private struct LoadState {
-        /// The list object that was loaded.
+        /// The blocklist that received the entries.
         ///
-        /// If a reload re-adds a list, the object is new and empty.
+        /// A configuration reload that re-adds a list creates a new, empty one.
         var list: IPBlocklist
         var stamp: FileStamp?
         var nextRefresh = ContinuousClock.now
@@ -28,7 +28,7 @@ final class BanListRefresher: Sendable {
     private let table: BanTable
     private let client: RemoteListClient
     private let logger: Logger
-    /// Keyed by file path or URL.
+    /// The load state of each IP list, keyed by file path or URL.
     private let loadStates = NIOLockedValueBox<[String: LoadState]>([:])
 
     init(_ table: BanTable, client: RemoteListClient, logger: Logger) {

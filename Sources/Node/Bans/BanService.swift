@@ -169,7 +169,7 @@ extension BanService: BanAdmin {
     /// Returns the reason a client may not be banned, if any.
     private func rejectionReason(to subject: BanSubject, _ request: BanRequest) -> String? {
         guard case .network(let network) = subject else {
-            return request.limit == nil ? nil : "a key can be banned but not rate-limited"
+            return request.limit == nil ? nil : "a client identified by a key can be banned but not rate-limited"
         }
         if let own = request.operatorAddresses.compactMap({ IPAddress($0) }).first(where: network.contains) {
             return "\(subject.text) would lock out \(own.text), which sent this command"

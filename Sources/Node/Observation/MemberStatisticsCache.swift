@@ -4,7 +4,7 @@ import Statistics
 
 /// Caches the other members' statistics, so they are queried about once a second however many clients watch.
 final class MemberStatisticsCache: Sendable {
-    /// The members' reports, and which members did not send any.
+    /// The statistics reports received from other members, and the members that sent none.
     struct QueryResult: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
         var unresponsive: [String] = []

@@ -10,10 +10,10 @@ final class RequestInspectionService: Service {
     private static let topics = (requests: MemberRPC.Topic("requests"), top: MemberRPC.Topic("top"))
     /// The interval for collecting counts from the event loops.
     private static let interval = Duration.seconds(2)
-    /// A watch ends if it is not polled for this long.
+    /// An `apus tail` session ends if it is not polled for this long.
     private static let watchTimeout = Duration.seconds(5)
     private static let maxWatches = 32
-    /// The maximum number of entries per list and minute sent to another member.
+    /// The maximum number of `apus top` entries per list and minute sent to another member.
     private static let maxEntriesSentToPeers = 100
 
     private let proxy: ProxyServer
@@ -47,7 +47,9 @@ final class RequestInspectionService: Service {
         self.topHistory.withLockedValue { $0.add(traffic, minute: WallClock.milliseconds / 60_000) }
     }
 
-    /// Returns this node's requests for a watch, starting the watch on the first poll.
+    /// Returns this node's requests that match an `apus tail` filter.
+    ///
+    /// The first poll starts recording them.
     private func localSample(_ filter: RequestFilter) -> RequestSample {
         let watch = self.watches.withLockedValue { watches -> RequestWatch? in
             let known = watches[filter]?.watch

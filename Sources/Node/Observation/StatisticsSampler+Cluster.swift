@@ -9,7 +9,7 @@ extension StatisticsSampler {
     /// The node that handles an overview request.
     struct LocalNode: Sendable {
         var name: String
-        /// Nil on a standalone node.
+        /// The cluster service, or nil on a standalone node.
         var cluster: ClusterService?
         /// Creates the only member report of a standalone node.
         var standaloneMember: @Sendable (_ inFlight: Int) -> MemberReport
@@ -56,13 +56,13 @@ extension StatisticsSampler {
         return await MemberStatisticsCache.fetch([member], by: cluster)
     }
 
-    /// The delay in milliseconds after which all nodes have recorded a history step.
+    /// The delay in milliseconds after a traffic history interval ends until all nodes have recorded it.
     private static let settlingTime: UInt64 = 1_500
 
     /// Returns the traffic history of the last 15 minutes.
     func timeSeries(_ query: TimeSeriesQuery, at node: LocalNode) async -> TimeSeriesSet {
         let after = query.after / UInt64(TrafficHistory.stepSeconds)
-        // A step is numbered by the time of its beginning, but reported with the time of its end.
+        // A history interval is indexed by its start time, but reported with its end time.
         let step = after > 0 ? after - 1 : 0
         var timeSeries = TimeSeriesSet()
         if query.member == nil || query.member == node.name {

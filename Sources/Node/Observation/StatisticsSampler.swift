@@ -16,7 +16,7 @@ final class StatisticsSampler: Service {
     ///
     /// Sampling thousands of backends every second would use much of a CPU.
     static func maxAge(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
-    /// How long a client counts as watching after a query.
+    /// How long the faster sampling rate continues after a client's last statistics query.
     private static let watchTimeout = Duration.seconds(30)
     /// The length of a history step in milliseconds.
     private static let stepMilliseconds = UInt64(TrafficHistory.stepSeconds) * 1_000
@@ -31,7 +31,7 @@ final class StatisticsSampler: Service {
         /// Each element is a packed `NodeReport` with counters: first batches of pools, then everything else. Pools
         /// that never had a request omit their backends.
         var packedReport: [[UInt8]] = []
-        /// The time until which a client counts as watching.
+        /// The time at which fast sampling ends unless a client queries statistics again.
         var watchedUntil = Duration.zero
         /// The sample in progress, which concurrent callers share.
         var sampleTask: Task<Void, Never>?
@@ -72,10 +72,10 @@ final class StatisticsSampler: Service {
 
     // MARK: Sampling
 
-    /// Returns this node's report, which is at most a second old if it has few backends.
+    /// Returns this node's statistics, cached for about one second, or up to five if many backends make sampling slow.
     func report() async -> NodeReport {
         if self.markWatched() { await self.sample() }
-        // That sample may have started before the client began watching.
+        // A sample that started before this query may have stored no full report, so sample again.
         if self.state.withLockedValue({ $0.report == nil }) { await self.sample() }
         return self.currentReport
     }
@@ -106,7 +106,7 @@ final class StatisticsSampler: Service {
         }
     }
 
-    /// Records that a client is watching, and returns whether a new sample is needed.
+    /// Extends fast sampling after a client's query, and returns whether a new sample is needed.
     private func markWatched() -> Bool {
         self.state.withLockedValue { state in
             state.watchedUntil = Self.now + Self.watchTimeout

@@ -5,7 +5,7 @@ import Gossip
 /// Addresses are reused, so a stale override could drain a new container. No query is needed, because members of every
 /// release list all their backends in their load reports.
 struct StaleOverrideTracker {
-    /// How long a backend must have been gone.
+    /// How long a backend must be missing from service discovery before its overrides are removed.
     static let gracePeriod = Duration.seconds(20)
 
     private struct Absence {

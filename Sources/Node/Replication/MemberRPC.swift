@@ -50,7 +50,7 @@ final class MemberRPC: Sendable {
         return view.liveMembers.filter { $0.identity.name != view.local.name }
     }
 
-    /// The sorted names of the live members that can be called.
+    /// The sorted names of the live members that can receive RPC requests.
     var peers: [String] {
         self.liveMembers.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.queryTopics }.map(
             \.identity.name

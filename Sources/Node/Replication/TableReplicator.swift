@@ -10,7 +10,7 @@ import Statistics
 final class TableReplicator: Sendable {
     /// The interval for pulling a member's changes and for writing the file.
     private static let syncInterval = Duration.seconds(5)
-    /// Large files are written less often: the delay grows by one interval per this many bytes.
+    /// Throttles saving large tables: each multiple of this file size adds one sync interval between writes.
     private static let bytesPerInterval = 1 << 20
     private static let maxFileSize = 256 << 20
 
@@ -45,7 +45,7 @@ final class TableReplicator: Sendable {
         self.rpc.handle(self.topics.changes) { (cursor: SharedTableCursor) in table.page(after: cursor) }
     }
 
-    /// Loads the file before the node accepts requests.
+    /// Restores the table from its state file before the node accepts requests.
     func restore() async {
         let (table, path) = (self.table, self.path)
         let isRead = try? await NIOThreadPool.singleton.runIfActive {

@@ -96,7 +96,7 @@ final class BundleCache: Sendable {
             guard offset >= 0, offset <= cached.bytes.count else {
                 return "a chunk of the upload is missing; try again"
             }
-            guard offset + bytes.count <= ConfigurationBundle.maxPackedSize else { return "the files are too large" }
+            guard offset + bytes.count <= ConfigurationBundle.maxPackedSize else { return "the configuration files are too large" }
             if !cached.isWhole { cached.bytes += bytes.dropFirst(cached.bytes.count - offset) }
             return nil
         }

@@ -11,7 +11,7 @@ extension NodeCondition {
         LocalResponseReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
     )
 
-    /// Derives the condition from the data plane's counters since startup.
+    /// Derives the node's health and request outcomes, which a rollout evaluates, from the counters since startup.
     init(_ report: NodeReport, isHealthy: Bool) {
         self.init()
         self.isHealthy = isHealthy

@@ -162,7 +162,7 @@ final class RolloutAgent: Sendable {
         guard isCaughtUp else { return }
         let served =
             status.servedRevision.map { "serves revision \($0.number)" }
-            ?? (status.hasListeners ? "serves its local file" : "waiting for the first rollout")
+            ?? (status.hasListeners ? "serves its local configuration file" : "waiting for the first rollout")
         let lack =
             status.servedRevision == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
         self.components.readiness.setRolloutCheck(isServed: lack.isEmpty && status.hasListeners, served + lack)

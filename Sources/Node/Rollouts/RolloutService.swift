@@ -16,7 +16,7 @@ final class RolloutService: Service {
     /// The sync intervals during a rollout and between rollouts.
     private static let intervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
 
-    /// The payload of both requests and responses.
+    /// The request and response payload of the RPC that syncs rollout history.
     private struct Message: Packable, Sendable {
         var history = RolloutHistory()
         /// The sender's name, if it is the leader.
@@ -138,9 +138,9 @@ final class RolloutService: Service {
         if self.history != before { _ = await self.sync(nil, leader: name) }
     }
 
-    /// Exchanges histories with the named members, or all.
+    /// Exchanges rollout histories with the named members, or all if nil.
     ///
-    /// Returns their statuses and this node's.
+    /// Returns each node's status, including this one's.
     private func sync(_ names: [String]?, leader: String? = nil) async -> [String: RolloutNodeStatus] {
         let responses = await self.rpc.call(
             Self.topic,

@@ -13,7 +13,7 @@ struct RolloutStore: Sendable {
     private let path: String
     private let settings: Configuration.Rollouts
 
-    /// Returns nil if the host does not use rollouts.
+    /// Creates the store, or returns nil if the host does not use rollouts.
     init?(of configuration: Configuration, node name: String) {
         guard let settings = configuration.rollouts else { return nil }
         (self.path, self.settings) = (

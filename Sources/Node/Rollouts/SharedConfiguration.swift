@@ -4,14 +4,12 @@ import Rollouts
 
 /// Loads a node's configuration from the host's local file and the shared revision that it should serve.
 package final class SharedConfiguration: Sendable {
-    /// Loads the host's file together with a shared fragment.
-    ///
-    /// Blocks.
+    /// A blocking function that loads the host's configuration file merged with a rolled-out fragment.
     package typealias Load = @Sendable (SharedFragment?, HostInfo) throws(InvalidConfigurationError) -> Configuration
 
     /// The shared revision selected on this host.
     struct Selection: Sendable {
-        /// Nil if only the local file is served.
+        /// The rolled-out revision, or nil if the node uses only its local configuration file.
         var revision: Revision?
         var fragment: SharedFragment?
         /// The configuration as last served, so that a rollback works even if the local file has changed since.
@@ -55,7 +53,7 @@ package final class SharedConfiguration: Sendable {
         (self.selection, self.initial, self.restoreErrors) = (NIOLockedValueBox(selection), first, errors)
     }
 
-    /// The configuration for a reload.
+    /// Returns the configuration to apply on a reload.
     @Sendable package func read() throws(InvalidConfigurationError) -> Configuration {
         let selection = self.selection.withLockedValue { $0 }
         if let lastServedConfiguration = selection.lastServedConfiguration { return lastServedConfiguration }

@@ -10,7 +10,7 @@ struct BackendsCommand: ParsableCommand {
         subcommands: [Add.self, Remove.self, List.self]
     )
 
-    /// `apus backend add`.
+    /// `apus backend add`: adds a backend to a pool at runtime.
     struct Add: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
@@ -54,7 +54,7 @@ struct BackendsCommand: ParsableCommand {
         }
     }
 
-    /// `apus backend remove`.
+    /// `apus backend remove`: removes a backend from a pool at runtime.
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "remove",
@@ -91,7 +91,7 @@ struct BackendsCommand: ParsableCommand {
         }
     }
 
-    /// `apus backend list`.
+    /// `apus backend list`: lists the backends added or removed at runtime.
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",

@@ -3,7 +3,7 @@ import Base
 import Control
 import Terminal
 
-/// `apus ban`.
+/// `apus ban`: bans or rate-limits clients on every node.
 struct BanCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ban",
@@ -40,7 +40,7 @@ struct BanCommand: ParsableCommand {
     }
 }
 
-/// `apus unban`.
+/// `apus unban`: removes bans and rate limits on every node.
 struct UnbanCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unban",
@@ -64,7 +64,7 @@ struct UnbanCommand: ParsableCommand {
     }
 }
 
-/// `apus bans`.
+/// `apus bans`: lists the active bans.
 struct BansCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "bans",

@@ -15,7 +15,7 @@ struct CertificatesCommand: ParsableCommand {
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "Show names with their issuer, expiry, next order and last error."
+            abstract: "Show domain names with their issuer, expiry, next order and last error."
         )
 
         @OptionGroup var admin: AdminOption
@@ -38,7 +38,7 @@ struct CertificatesCommand: ParsableCommand {
     struct Renew: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "renew",
-            abstract: "Order a new certificate for a name now.",
+            abstract: "Order a new certificate for a domain name now.",
             discussion: "Every node keeps the current certificate until the new one is issued."
         )
 

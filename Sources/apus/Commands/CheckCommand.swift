@@ -19,7 +19,7 @@ struct CheckCommand: AsyncParsableCommand {
 
     func run() async throws {
         var host = host
-        // The service may lack access to files and ports that root can use.
+        // Check as the systemd service's user, who may lack access to files and ports that root can use.
         let service = file.isPackaged ? ServiceUser() : nil
         host.inaccessibleDirectories = service?.hiddenDirectories ?? []
         let user = service.flatMap { $0.impersonate() ? $0 : nil }
@@ -30,7 +30,7 @@ struct CheckCommand: AsyncParsableCommand {
             if let user { Console.printError("apus: checked as the service user \(user.name)") }
             throw error
         }
-        // A file at another path may be meant for a host with different containers and Ingresses.
+        // Only the packaged configuration file is known to be meant for this host's containers and Ingresses.
         if file.isPackaged {
             for failure in await Node.sourceErrors(for: configuration) { Console.printError(failure) }
         }
@@ -39,7 +39,8 @@ struct CheckCommand: AsyncParsableCommand {
 
     /// The host's instances, from `--instance` or, for the packaged file, from the systemd units.
     private var host: HostInfo {
-        // A file at another path may be meant for another host, or for a port that the old server still holds.
+        // Port conflicts are errors only for the packaged file. Another file may be meant for a different host, or for
+        // a port that the proxy being replaced still holds.
         let ports = PortConflictChecker(file: file.path, isStrict: file.isPackaged && !allowExpired)
         guard instance != nil || file.isPackaged else { return HostInfo { ports.conflict(at: $0, for: $1) } }
         let units = SocketUnits()

@@ -9,7 +9,7 @@ struct DrainMonitor {
     enum Outcome: Equatable {
         /// Requests are in flight, or were a moment ago.
         case waiting(inFlight: Int)
-        /// Nothing is in flight anywhere, and nothing will be.
+        /// No node has requests in flight to the backend, and none will send new ones.
         case idle
         /// The backend appears idle, but some members are unreachable.
         ///
@@ -21,9 +21,9 @@ struct DrainMonitor {
         case ended(String)
     }
 
-    /// How long the count must stay at zero.
+    /// How long the in-flight count must stay at zero before the backend counts as idle.
     static let settleTime = Duration.seconds(1)
-    /// The settle time after a member rejoins, since it has yet to learn of the drain.
+    /// The longer idle time required after a member rejoins, since it has yet to learn of the drain.
     static let rejoinSettleTime = Duration.seconds(3)
     /// The interval for polling the node.
     static let pollMicroseconds: UInt32 = 200_000

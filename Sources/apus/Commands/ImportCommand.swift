@@ -41,7 +41,7 @@ struct ImportCommand: ParsableCommand {
         guard Console.printChecked(String(outcome.text.dropLast())) else { throw ExitStatus.failed }
         Console.printErrors(outcome.remarks.reportLines + outcome.errors)
         if !outcome.commands.isEmpty {
-            Console.printErrors(["run on this host before the file is used:"] + outcome.commands.map { "  \($0)" })
+            Console.printErrors(["run these commands on this host before using the configuration:"] + outcome.commands.map { "  \($0)" })
         }
         if !outcome.errors.isEmpty { throw ExitStatus.badConfiguration }
     }

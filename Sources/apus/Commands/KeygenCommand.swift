@@ -3,7 +3,7 @@ import Base
 import Glibc
 import Terminal
 
-/// `apus keygen`: a new key for a cluster.
+/// `apus keygen`: generates a cluster encryption key.
 struct KeygenCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keygen",

@@ -4,7 +4,7 @@ import Base
 import Glibc
 import Terminal
 
-/// `apus passwd`: a user's password for `basic_auth`.
+/// `apus passwd`: sets a user's password in a `basic_auth` password file.
 struct PasswdCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "passwd",
@@ -146,7 +146,7 @@ struct UsersFile {
         guard descriptor >= 0 else { throw Self.writeError(other) }
         defer { close(descriptor) }
         if let status {
-            // Only root may change the owner, and only root needs to.
+            // Preserve the file's owner. This may fail for a non-root user, which is harmless.
             _ = fchown(descriptor, status.st_uid, status.st_gid)
             _ = fchmod(descriptor, status.st_mode & 0o7777)
         } else {

@@ -3,7 +3,7 @@ import Control
 import Glibc
 import Terminal
 
-/// `apus reload`.
+/// `apus reload`: makes a running node reload its configuration file.
 struct ReloadCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reload",

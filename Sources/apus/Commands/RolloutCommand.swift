@@ -48,7 +48,7 @@ struct RolloutCommand: ParsableCommand {
         }
     }
 
-    /// `apus rollout back`.
+    /// `apus rollout back`: aborts the running rollout, or rolls back to an earlier revision.
     struct Back: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "back",
@@ -99,7 +99,7 @@ struct RolloutCommand: ParsableCommand {
         }
     }
 
-    /// `apus rollout show`.
+    /// `apus rollout show`: prints a rolled-out configuration.
     struct Show: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "show",
@@ -142,7 +142,7 @@ struct RolloutCommand: ParsableCommand {
         }
     }
 
-    /// `apus rollout diff`.
+    /// `apus rollout diff`: compares two configuration revisions or files.
     struct Diff: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "diff",

@@ -17,7 +17,7 @@ struct RolloutProgress {
         let client = try admin.client(timeout: .seconds(10))
         for member in first.members where member.participation != .participating {
             let node = "\(member.name) on \(member.host)"
-            // An unresponsive member may still be participating.
+            // An unresponsive member may still be taking part in the rollout, so do not report it as skipped.
             printLine(
                 member.participation == .unresponsive
                     ? "no response yet from \(node)"
@@ -76,7 +76,7 @@ struct RolloutProgress {
                 TextSanitizer.sanitize("\(member.name) is behind: \(member.errors?.first ?? "not yet updated")")
             )
         }
-        let base = rollout.baseRevision.map { "revision \($0)" } ?? "their local files"
+        let base = rollout.baseRevision.map { "revision \($0)" } ?? "their local configuration files"
         let end =
             rollout.state == "done"
             ? "done" : begun == 0 ? "rejected; no host applied it" : "rolled back; hosts serve \(base) again"

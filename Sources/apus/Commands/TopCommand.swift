@@ -3,7 +3,7 @@ import Control
 import Glibc
 import Terminal
 
-/// `apus top`: a running node and its cluster, live.
+/// `apus top`: shows live cluster statistics in the terminal.
 struct TopCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "top",

@@ -3,7 +3,7 @@ import Terminal
 
 /// The members that an override cannot currently reach, according to the queried node.
 struct UnreachableMembers: Equatable {
-    /// One unreachable member, or all seeds collectively.
+    /// An unreachable member, or a single entry that represents all unreachable seeds.
     struct Member: Equatable {
         /// The member's name, or nil for all the seeds that the node cannot find.
         var name: String?
@@ -17,9 +17,9 @@ struct UnreachableMembers: Equatable {
     static let presumedGoneSeconds = 600.0
     /// The largest cluster in which every member sends its load to every other several times a second.
     private static let maxFullMeshSize = 64
-    /// Seconds to wait for a member that has sent nothing since the override.
+    /// Seconds to wait for a message from a member after a backend override.
     ///
-    /// By then an unreachable one has been detected.
+    /// Failure detection identifies an unreachable member within this time.
     private static let silenceTimeout = 10.0
     /// The maximum number of members named in one message.
     private static let maxNames = 5
@@ -28,7 +28,7 @@ struct UnreachableMembers: Equatable {
     private(set) var recentlyLost: [Member] = []
     /// Long-lost members, which have most likely stopped serving.
     private(set) var presumedGone: [Member] = []
-    /// Members that may be unreachable, which will be known within seconds.
+    /// Members suspected to be unreachable, which failure detection confirms or clears within seconds.
     private(set) var suspected: [String] = []
     /// The reason the queried node is itself isolated, if it is.
     private(set) var isolationReason: String?
@@ -54,7 +54,7 @@ struct UnreachableMembers: Equatable {
         for member in members {
             switch member.state {
             case .dead:
-                // The last report predates the dead verdict, so use the longer time.
+                // A member's last report precedes its being declared dead, so use the longer of the two durations.
                 let one = Member(
                     name: member.name,
                     unreachableSeconds: [member.secondsSinceDeparture, member.ageSeconds].compactMap { $0 }.max()
@@ -89,7 +89,7 @@ struct UnreachableMembers: Equatable {
         return member.ageSeconds.map { $0 > seconds } ?? true
     }
 
-    /// The warnings to print when the command does not wait.
+    /// Warnings about members that an override did not reach, for commands run without `--wait`.
     var warnings: [String] {
         if let isolationReason { return ["\(isolationReason); no other node was notified"] }
         var lines: [String] = []

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Demo
 
-/// `apus demo-load`: the clients of the demo.
+/// `apus demo-load`: runs the demo's load generator.
 struct DemoLoadCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "demo-load", shouldDisplay: false)
 

@@ -41,7 +41,7 @@ final class BacklogRejector: Sendable {
 
     deinit { self.releaseSockets() }
 
-    /// Closes the duplicates, which are not needed once the node is serving.
+    /// Closes the duplicated listening sockets, which are not needed once the node is serving.
     func releaseSockets() {
         self.sockets.withLock { sockets in
             for socket in sockets { close(socket) }

@@ -14,7 +14,7 @@ struct PortConflictChecker {
     func conflict(at address: Endpoint, for use: HostInfo.AddressUse) -> FileProblem? {
         guard case .ip(let host, let port) = address else { return nil }
         if use == .systemd {
-            // Skip holders that this user cannot see, since one of them may be systemd.
+            // Skip listening processes that this user cannot inspect, since one of them may be systemd.
             let others = PortHolder.all(of: port, isUDP: false).filter { $0.isVisible && !$0.isSystemd }
             return others.first { !$0.isNodeUsing(self.file) }.map { self.problem($0.text) }
         }
@@ -26,7 +26,7 @@ struct PortConflictChecker {
             }
             return self.problem(other.text)
         case EACCES where port < 1_024 && getuid() == 0:
-            // The service lacks the same privileges that this process dropped.
+            // This check runs with the service user's privileges, so the service could not bind the port either.
             return FileProblem(
                 "the service may not bind ports below 1024; use a systemd socket unit, and set 'socket' to its "
                     + "FileDescriptorName=",

@@ -18,7 +18,8 @@ struct PortHolder {
             + (getpwuid(self.user).map { String(cString: $0.pointee.pw_name) } ?? "user \(self.user)")
     }
 
-    /// Whether the holder is a node using this file, or an invisible process of the `apus` user.
+    /// Whether the process is an Apus node using this configuration file, or belongs to the `apus` user and cannot be
+    /// inspected.
     func isNodeUsing(_ file: String) -> Bool {
         guard let pid else { return getpwnam("apus")?.pointee.pw_uid == self.user }
         guard HostEnvironment.isNode(pid) else { return false }

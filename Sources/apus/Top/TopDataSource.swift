@@ -12,7 +12,7 @@ struct TopDataSource {
     }
 
     private var previous: Snapshot?
-    /// The top lists from the last poll, or nil if the node does not expose them.
+    /// The top clients, paths and failures from the last poll, or nil if the node does not expose them.
     private(set) var top: TopReport?
 
     /// Polls the node, and throws if it does not respond.

@@ -16,7 +16,7 @@ struct DemoRunTests {
         #expect(try #require(Int(requests.1.filter { $0 != "," })) > 200)
         #expect(demo.lines.contains { $0.hasPrefix("failures seen by clients  0 (0 got 5xx, 0 got no response)") })
         #expect(demo.lines.contains { $0.contains("drain of web/slow requested via node-2") })
-        #expect(demo.lines.contains { $0.contains("applied on all three after") })
+        #expect(demo.lines.contains { $0.contains("applied on all nodes after") })
         #expect(demo.lines.contains { $0.hasPrefix("clustered nodes") })
         #expect(demo.lines.contains { $0.hasPrefix("standalone nodes") })
         #expect(demo.lines.contains { $0.hasPrefix("skipped because") && $0.contains("kill -9 of a node") })
