@@ -80,7 +80,7 @@ def check_reports(plane, pods):
     expect("Ingresses get the address of Apus's Service", until(lambda: address("paths") == address("wildcard") == given))
     expect("  but not those of another class", address("foreign") is None)
     expect("an annotation that never existed is named in one event", len(told(plane, "shop", "invented", "no limit applies")) == 1)
-    expect("so is what a snippet has in vain", told(plane, "shop", "snippet", "no effect with gzip"))
+    expect("so is what a snippet has in vain", told(plane, "shop", "snippet", "unsupported directives: gzip"))
     expect("and a key of the ConfigMap", told(plane, "apus", "apus-nginx", "tls.ciphers"))
     described = run("kubectl", "describe", "ingress", "guarded", "--namespace=shop")
     expect("kubectl describe says why a route answers 503", "routes return 503" in described, described)
