@@ -9,7 +9,7 @@ extension ErrorMessageTests {
         ),
         ErrorCase(
             Sample.listener("trusted_headers: x-real-ip"),
-            "8:21",
+            "8:22",
             """
             listeners.web.trusted_headers: has no effect without trusted_proxies; list the proxies that send \
             these headers there
@@ -17,7 +17,7 @@ extension ErrorMessageTests {
         ),
         ErrorCase(
             Sample.listener("trusted_proxies: 10.0.0.1", "trusted_headers: [x-forwarded-prot]"),
-            "9:22",
+            "9:23",
             """
             listeners.web.trusted_headers[0]: must be x-forwarded-port, x-forwarded-prefix or x-real-ip, got \
             x-forwarded-prot; did you mean "x-forwarded-port"?

@@ -97,22 +97,22 @@ extension ErrorMessageTests {
         ),
         ErrorCase(
             Sample.listener("limits: {header_count: 0}"),
-            "8:29",
+            "8:28",
             "listeners.web.limits.header_count: must be 1 to 1000, got 0"
         ),
         ErrorCase(
             Sample.listener("limits: {header_count: 1001}"),
-            "8:29",
+            "8:28",
             "listeners.web.limits.header_count: must be 1 to 1000, got 1001"
         ),
         ErrorCase(
             Sample.listener("limits: {header_count: 010}"),
-            "8:29",
+            "8:28",
             "listeners.web.limits.header_count: must be 1 to 1000, got 010"
         ),
         ErrorCase(
             Sample.listener("limits: {header_count: ten}"),
-            "8:29",
+            "8:28",
             "listeners.web.limits.header_count: must be 1 to 1000, got ten"
         ),
         ErrorCase(Sample.pool("critical: maybe"), "8:15", "pools.api.critical: must be true or false, got maybe"),

@@ -57,7 +57,7 @@ extension FuzzTarget {
     static let labels = Self(name: "labels") {
         let (router, middleware) = ("traefik.http.routers.a", "traefik.http.middlewares.m")
         let rules = [
-            "Host(`a.test`) && (PathPrefix(`/a`) || !Method(`GET`))",
+            "Host(`a.test`) && (PathPrefix(`/a`) || !Header(`A`, `b`))",
             "HostRegexp(`{a:[a-z]+}.test`) && Query(`a`, `b`)",
             "PathRegexp(`^/a.*`) && Path(`/ab`) && Header(`A`, `b`) && ClientIP(`10.0.0.0/8`)",
         ]

@@ -44,8 +44,11 @@ import Testing
 
     private func describe(_ request: RequestView, _ routes: ListenerRoutes, _ configuration: Configuration) -> String {
         let found = routes.router.find(request, body: .unusable, budget: MatchBudget())
+        if found.target == .none { return "404" }
         guard found.isMatch else { return "\(found.target)" }
         var route = routes.layout.routes[found.location.group][found.location.index]
+        // Once any wildcard host exists, an explicit 404 keeps unmatched paths away from it.
+        if case .respond(let response) = route.target, response.status == 404 { return "404" }
         var pool = ""
         if case .pool(let index) = route.target { (pool, route.target) = ("\(configuration.pools[index])", .pool(0)) }
         let stripsHeaders = routes.hostScopedHeaders(for: request, at: found.location) != nil

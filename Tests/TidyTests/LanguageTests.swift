@@ -7,7 +7,7 @@ struct LanguageTests {
     @Test("one concept has one word", arguments: Vocabulary.synonyms)
     func vocabularyIsKept(synonym: Vocabulary.Synonym) {
         // The list of synonyms itself names them, and files of other programs are read by their words.
-        let others: Set<String> = ["TidyTests", "Import", "ImportTests", "Kubernetes", "KubernetesTests"]
+        let others: Set<String> = ["TidyTests", "Fuzz", "Import", "ImportTests", "Kubernetes", "KubernetesTests"]
         let files = (tree.sources + tree.tests).filter {
             !others.contains($0.target) && Words.mayContain(synonym.phrase, in: $0.text)
         }

@@ -48,7 +48,9 @@ enum Words {
             if !character.isLetter || character.isUppercase && previousIsLower {
                 if !word.isEmpty { words.append(word) }
                 word = ""
-                if character.isPunctuation, character != "_", character != "-" { words.append(String(character)) }
+                if character.isPunctuation || character == "=", character != "_", character != "-" {
+                    words.append(String(character))
+                }
             }
             if character.isLetter { word += character.lowercased() }
             previousIsLower = character.isLowercase

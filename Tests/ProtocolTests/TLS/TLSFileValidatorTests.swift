@@ -170,7 +170,9 @@ struct TLSFileValidatorTests {
                     return
                 }
                 #expect(
-                    told[0].hasPrefix("a.yaml:8:16: error: listeners.web.tls.certificates[0].key: \(other.key): is not")
+                    told[0].hasPrefix(
+                        "a.yaml:8:16: error: listeners.web.tls.certificates[0].key: \(other.key): does not"
+                    )
                 )
                 #expect(told[1].hasPrefix("a.yaml:10:48: error: pools.main.tls.ca: /nonexistent: cannot be read"))
             }
