@@ -68,7 +68,13 @@ enum AllowedKeys {
     )
 
     /// The keys that a rollout may set: none runs a program or controls the host, the cluster or the admin API.
-    static let rollout: Set<String> = tenant.union(rolloutOnly)
+    static let rollout: Set<String> = tenant.union(rolloutOnly).union(layer4)
+
+    /// The keys that exist only on TCP and UDP listeners.
+    static let layer4: Set<String> = [
+        "listeners.client_limit.sessions", "listeners.rate_limit.connections", "listeners.rate_limit.sessions",
+        "listeners.routes.match.alpn", "listeners.routes.match.sni", "listeners.routes.match.tls",
+    ]
 
     private static let rolloutOnly: Set<String> = keyPaths(
         in: """
