@@ -46,8 +46,8 @@ package struct Settings: Equatable, Sendable {
     ///
     /// Setting it creates the mappings around it; setting nil removes it.
     package subscript(path: String) -> Setting? {
-        get { self[path.split(separator: ".").map(String.init)] }
-        set { self[path.split(separator: ".").map(String.init)] = newValue }
+        get { self[path.split(separator: ".", maxSplits: TenantLimits.maxKeyDepth).map(String.init)] }
+        set { self[path.split(separator: ".", maxSplits: TenantLimits.maxKeyDepth).map(String.init)] = newValue }
     }
 
     /// The value at a path whose keys may contain dots, such as header names.

@@ -14,7 +14,11 @@ extension LabelConfiguration {
     init(apus labels: [String: String]) {
         var hasUnknown = false
         for (label, value) in labels.sorted(by: { $0.key < $1.key }) where label.lowercased().hasPrefix("apus.") {
-            let words = label.split(separator: ".", omittingEmptySubsequences: false).dropFirst().map(String.init)
+            let words = label.split(
+                separator: ".",
+                maxSplits: TenantLimits.maxKeyDepth,
+                omittingEmptySubsequences: false
+            ).dropFirst().map(String.init)
             switch (label.hasPrefix("apus.") ? words[0] : "", words.count) {
             case ("route", 2...): set(words[1...], of: "", to: value, by: label)
             case ("routes", 3...): set(words[2...], of: words[1], to: value, by: label)

@@ -19,6 +19,7 @@ extension Route.BasicAuth {
             }
             guard let hash = entry.field.secretText(expecting: "a password hash") else { continue }
             field.report.deferCheck(file: .passwordHash(hash), at: entry.field)
+            TenantLimits.checkPasswordHash(hash, at: entry.field)
             passwords.users[entry.name] = hash
         }
         if (section.field("users_file") == nil) == (section.field("users") == nil) {

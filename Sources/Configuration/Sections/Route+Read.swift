@@ -12,6 +12,7 @@ extension Route {
     )? {
         let keys = ["match"] + targetKeys + actionKeys + ResponseSettings.keys + AccessSettings.names
         guard let section = Section(field, keys: keys) else { return nil }
+        TenantLimits.checkVariables(of: field)
         var match = Match()
         var isCatchAll = true
         if let matchField = section.field("match") {

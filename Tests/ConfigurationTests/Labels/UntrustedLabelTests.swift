@@ -95,4 +95,30 @@ import Testing
         #expect(routes.map(\.match.path) == first + protected + [nil])
         #expect(routes.filter { $0.authentication != nil }.map(\.match.path) == protected)
     }
+
+    private func isBlocked(_ labels: [String: String]) throws -> Bool {
+        try LabelResult(.web(labels.merging(["apus.route.match.host": "a.test"]) { $1 })).fragment.hasSuffix(
+            Self.closed
+        )
+    }
+
+    @Test func deeplyNestedKeyBlocksOnlyItsRoute() throws {
+        #expect(try isBlocked(["apus.route" + String(repeating: ".a", count: 20_000): "1"]))
+    }
+
+    @Test(arguments: [
+        ("$2y$14$", "$2y$15$"), ("$6$rounds=656000$", "$6$rounds=999999999$"), ("$y$j9T$", "$y$jFT$"),
+        ("$7$CU..../....", "$7$HU..../...."),
+    ])
+    func passwordHashCostIsLimited(accepted: String, rejected: String) throws {
+        #expect(try !isBlocked(["apus.route.basic_auth.users.a": accepted + "salt$hash"]))
+        #expect(try isBlocked(["apus.route.basic_auth.users.a": rejected + "salt$hash"]))
+    }
+
+    @Test(arguments: [128, 130]) func variablesPerRouteAreLimited(count: Int) throws {
+        let value = String(repeating: "${query}", count: 26)
+        var labels = ["apus.route.request_headers.set.b": String(repeating: "${query}", count: count - 104)]
+        for index in 0..<4 { labels["apus.route.request_headers.set.a\(index)"] = value }
+        #expect(try isBlocked(labels) == (count > 128))
+    }
 }
