@@ -53,6 +53,9 @@ struct LabelRoute {
 
     var restrictsAccess: Bool { isBlocked || Self.accessControlKeys.contains { keys.settings[$0] != nil } }
 
+    /// Whether the route responds with an error status instead of proxying.
+    var deniesRequests: Bool { keys.settings["respond.status"]?.text.flatMap { Int($0) } ?? 0 >= 400 }
+
     var isRedirect: Bool { keys.settings["redirect"] != nil }
 
     /// Blocks or invalidates the route depending on which keys were dropped; an empty path means the whole route.

@@ -69,7 +69,9 @@ struct LabelFragmentBuilder {
         let pools = readPools()
         site.routes = site.routes.map { validated($0, pools) }
         // A dropped route's requests would fall through to an unrestricted route of the same containers.
-        if site.routes.contains(where: { $0.hasInvalidMatch && $0.restrictsAccess }) { site.blockAllRoutes() }
+        if site.routes.contains(where: { $0.hasInvalidMatch && ($0.restrictsAccess || $0.deniesRequests) }) {
+            site.blockAllRoutes()
+        }
         isFullyServed =
             isFullyServed && !site.routes.isEmpty && site.routes.allSatisfy { !$0.hasInvalidMatch && !$0.isBlocked }
         for diagnostic in site.diagnostics { reportIgnored(diagnostic.label, of: group.newest, diagnostic.message) }

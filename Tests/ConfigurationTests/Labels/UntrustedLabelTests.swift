@@ -121,4 +121,10 @@ import Testing
         for index in 0..<4 { labels["apus.route.request_headers.set.a\(index)"] = value }
         #expect(try isBlocked(labels) == (count > 128))
     }
+
+    @Test func denyRouteWithInvalidMatchBlocksTheContainer() throws {
+        #expect(
+            try isBlocked(["apus.routes.d.match.client.not": "10.0.0.0/88", "apus.routes.d.respond.status": "403"])
+        )
+    }
 }
