@@ -169,4 +169,13 @@ struct HostTests {
         }
         #expect(world.join().targets == ["web.80@\(own).shop"])
     }
+
+    @Test("rejects too many aliases before it builds their routes")
+    func aliasLimit() throws {
+        var world = try KubernetesFixture()
+        try world.ingress("shop/site", ["server-alias": (0...4_096).map { "a\($0).test" }.joined(separator: ",")])
+        let outcome = world.join()
+        #expect(outcome.targets == ["503"])
+        #expect(outcome.faults.contains { $0.contains("use fewer aliases") })
+    }
 }

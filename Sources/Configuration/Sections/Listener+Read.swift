@@ -1,6 +1,6 @@
 extension Listener {
     /// The maximum number of static routes per listener.
-    static let routeLimit = 4_096
+    package static let routeLimit = 4_096
 
     /// Reads an entry of `listeners`; nil when it has no usable address.
     static func read(_ entry: NamedConfigurationValue, pools: PoolNames) -> Listener? {

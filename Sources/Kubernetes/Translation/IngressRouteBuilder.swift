@@ -99,7 +99,7 @@ final class IngressRouteBuilder {
             responseHeaders: responseHeaders()
         )
         var routes: [RouteVariants] = []
-        for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
+        for (host, hostInfo) in hostsWithinRouteLimit().sorted(by: { $0.key < $1.key }) {
             guard host.isEmpty || NameSyntax.isDomain(String(host.trimmingPrefix("*."))) else {
                 annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
                 continue
@@ -113,6 +113,16 @@ final class IngressRouteBuilder {
             routes += self.routes(of: host, hostInfo, by: rules)
         }
         return routes
+    }
+
+    /// The hosts to build routes for; if aliases would exceed the route limit, this drops them and disables the Ingress.
+    private func hostsWithinRouteLimit() -> [String: IngressHostInfo] {
+        let limit = ApusConfiguration.Listener.routeLimit
+        let pathsPerAlias = served.paths.count { $0.host == served.hosts[0] }
+        guard Set(served.aliases).count * max(1, pathsPerAlias) > limit else { return context.hosts }
+        annotations.failClosed("server-alias", "expands to more than \(limit) routes; use fewer aliases or paths")
+        let ruleHosts = Set(served.hosts)
+        return context.hosts.filter { ruleHosts.contains($0.key) }
     }
 
     /// The annotation settings shared by all routes.
