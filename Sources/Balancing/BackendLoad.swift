@@ -9,13 +9,13 @@ package final class BackendLoad: Sendable {
     package struct Totals: Sendable, Equatable {
         package var completedCount: Int
         /// The total time in flight.
-        package var nanoseconds: Int
+        package var totalNanoseconds: Int
         /// The number of failures caused by the backend.
         package var failureCount: Int
 
-        package init(completedCount: Int = 0, nanoseconds: Int = 0, failureCount: Int = 0) {
+        package init(completedCount: Int = 0, totalNanoseconds: Int = 0, failureCount: Int = 0) {
             self.completedCount = completedCount
-            self.nanoseconds = nanoseconds
+            self.totalNanoseconds = totalNanoseconds
             self.failureCount = failureCount
         }
     }
@@ -62,7 +62,7 @@ package final class BackendLoad: Sendable {
     package var totals: Totals {
         Totals(
             completedCount: (counter.address + 1).pointee.load(ordering: .relaxed),
-            nanoseconds: (counter.address + 2).pointee.load(ordering: .relaxed),
+            totalNanoseconds: (counter.address + 2).pointee.load(ordering: .relaxed),
             failureCount: (counter.address + 3).pointee.load(ordering: .relaxed)
         )
     }

@@ -20,7 +20,7 @@ package struct BackupTiers {
             var backend = backend
             if backend.acceptsWork, backend.backupTier > tier {
                 backend.isUsable = false
-                backend.keepsSessions = true
+                backend.servesStickySessions = true
             }
             return backend
         }
@@ -28,7 +28,7 @@ package struct BackupTiers {
             var backend = backend
             if backend.backupTier <= tier {
                 backend.isUsable = false
-                backend.keepsSessions = false
+                backend.servesStickySessions = false
             }
             return backend
         }

@@ -8,7 +8,7 @@ struct MaglevTable: Sendable {
     /// The candidate table sizes, all prime so that each backend's permutation visits every slot.
     ///
     /// The first two are from the Maglev paper.
-    private static let sizes = [65_537, 655_373, 5_000_011]
+    private static let primeTableSizes = [65_537, 655_373, 5_000_011]
     /// The minimum average number of slots per backend.
     ///
     /// With fewer, single slots would distort the shares.
@@ -28,7 +28,7 @@ struct MaglevTable: Sendable {
             return
         }
         let wanted = backendList.entries.count * Self.minSlotsPerBackend
-        let size = Self.sizes.first { $0 >= wanted } ?? Self.sizes[Self.sizes.count - 1]
+        let size = Self.primeTableSizes.first { $0 >= wanted } ?? Self.primeTableSizes[Self.primeTableSizes.count - 1]
         // Each backend's position in its permutation, and the step to the next one.
         var offsets = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
         let skips = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.skipSeed) % UInt64(size - 1)) + 1 }

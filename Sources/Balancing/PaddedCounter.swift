@@ -5,7 +5,7 @@ import Synchronization
 /// The padding avoids false sharing, and the class gives the counters a stable address for dense tables to point at.
 final class PaddedCounter: Sendable {
     /// Size and alignment of the allocation, in bytes: a cache line on x86-64 and most of ARM.
-    private static let cacheLine = 64
+    private static let cacheLineSize = 64
     private static let count = 4
 
     /// The address of the first counter, valid for this object's lifetime.
@@ -15,7 +15,7 @@ final class PaddedCounter: Sendable {
 
     /// Initializes all counters to `value`.
     init(repeating value: Int) {
-        let line = UnsafeMutableRawPointer.allocate(byteCount: Self.cacheLine, alignment: Self.cacheLine)
+        let line = UnsafeMutableRawPointer.allocate(byteCount: Self.cacheLineSize, alignment: Self.cacheLineSize)
         address = line.bindMemory(to: Atomic<Int>.self, capacity: Self.count)
         for number in 0..<Self.count { (address + number).initialize(to: Atomic(value)) }
     }

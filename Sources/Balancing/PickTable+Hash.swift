@@ -16,10 +16,10 @@ extension PickTable {
 
     /// Picks the backend at the hash key's table entry, for `ip_hash` and Maglev, rehashing while that backend is
     /// unavailable.
-    func acquireByProbing(key: UInt64, tried: TriedIndices) -> PickResult {
+    func acquireByTableLookup(key: UInt64, tried: TriedIndices) -> PickResult {
         guard !hashTables.configuredIndices.isEmpty else { return failureResult(tried: tried) }
         var hash = HashMixer.mix(key)
-        for _ in 0..<Self.maxProbes {
+        for _ in 0..<Self.maxRehashAttempts {
             let index = Int(hashTables.configuredIndices[backendPosition(of: hash)])
             if tryAcquire(index, tried: tried) { return .backend(index) }
             hash = HashMixer.mix(hash)
@@ -29,7 +29,7 @@ extension PickTable {
 
     /// The maximum number of rehashes before falling back to a scan of all backends, which is rare unless most are
     /// unavailable.
-    private static var maxProbes: Int { 32 }
+    private static var maxRehashAttempts: Int { 32 }
 
     private func backendPosition(of hash: UInt64) -> Int {
         switch hashTables.mapping {
@@ -57,12 +57,12 @@ extension PickTable {
                 let index = index(place)
                 guard slots.indices.contains(index), !tried.contains(index) else { continue }
                 let slot = slots[index]
-                guard slot.inFlight < Int(limit(index)) else { continue }
+                guard slot.inFlight < Int(inFlightLimit(index)) else { continue }
                 let score = RendezvousTable.score(key.combinedHash(name), reciprocalWeight: reciprocalWeights[index])
                 if score < bestScore { (best, bestScore) = (index, score) }
             }
             guard let best else { return failureResult(tried: tried) }
-            if slots[best].tryAcquire(limit: limit(best)) { return .backend(best) }
+            if slots[best].tryAcquire(limit: inFlightLimit(best)) { return .backend(best) }
         }
     }
 }

@@ -6,8 +6,8 @@ extension PickTable {
     ///
     /// Returns nil, changing no counter, if none is available.
     @inline(__always)
-    func acquire(inFar isFar: Bool, random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        switch (algorithm, isFar) {
+    func acquire(inRemoteZone isRemoteZone: Bool, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+        switch (algorithm, isRemoteZone) {
         case (.roundRobin, false): acquireRoundRobin(from: localZoneTier, random: &random, tried: tried)
         case (.roundRobin, true): acquireRoundRobin(from: remoteZoneTier, random: &random, tried: tried)
         case (.random, false): acquireBestOfTwo(from: localZoneTier, random: &random, tried: tried)
@@ -42,9 +42,9 @@ extension PickTable {
     private func acquireRoundRobin(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
         -> Int?
     {
-        guard let turns = tier.schedule?.turns, !turns.isEmpty else { return nil }
-        for _ in 0..<Self.maxAttempts {
-            let turn = cursor.next(tier.isFar ? .far : .near) % UInt64(turns.count)
+        guard let turns = tier.schedule?.backendSequence, !turns.isEmpty else { return nil }
+        for _ in 0..<Self.maxAttemptsBeforeScan {
+            let turn = cursor.next(tier.isRemoteZone ? .far : .near) % UInt64(turns.count)
             let index = tier.usable.configuredIndex(Int(turns[Int(truncatingIfNeeded: turn)]))
             if tryAcquire(index, tried: tried) { return index }
         }
@@ -62,9 +62,9 @@ extension PickTable {
         -> Int?
     {
         guard let table = tier.aliasTable, !table.isEmpty else { return nil }
-        for _ in 0..<Self.maxAttempts {
+        for _ in 0..<Self.maxAttemptsBeforeScan {
             let first = table.draw(random.next())
-            let second = drawOther(than: first, among: tier.usable.count, from: table, random: &random)
+            let second = drawSecondCandidate(than: first, among: tier.usable.count, from: table, random: &random)
             let isFirst = !isLessLoaded(second, than: first, in: tier.usable)
             let better = tier.usable.configuredIndex(isFirst ? first : second)
             if tryAcquire(better, tried: tried) { return better }
@@ -75,7 +75,7 @@ extension PickTable {
     }
 
     /// Least connections by the cluster's targets if there are any, otherwise by this node's own counts.
-    private func acquireByTarget(
+    private func acquireByClusterTarget(
         _ loadTargets: LoadTargetsReader,
         from tier: borrowing ZoneTier,
         random: inout FastGenerator,
@@ -83,15 +83,15 @@ extension PickTable {
     ) -> Int? {
         if loadTargets.isCoordinated, algorithm == .leastConnections {
             while let index = targetScanner.least(
-                inFar: tier.isFar,
+                inRemoteZone: tier.isRemoteZone,
                 loadTargets: loadTargets,
                 random: &random,
                 tried: tried
             ) {
-                if slots[index].tryAcquire(limit: limit(index)) { return index }
+                if slots[index].tryAcquire(limit: inFlightLimit(index)) { return index }
             }
         }
-        if tier.usable.hasLimits { return acquireWithinLimits(from: tier, random: &random, tried: tried) }
+        if tier.usable.hasConnectionLimits { return acquireWithinLimits(from: tier, random: &random, tried: tried) }
         return acquireByLocalCounts(from: tier, random: &random, tried: tried)
     }
 
@@ -103,7 +103,7 @@ extension PickTable {
         -> Int?
     {
         guard let targetsReader else { return acquireByLocalCounts(from: tier, random: &random, tried: tried) }
-        return acquireByTarget(targetsReader, from: tier, random: &random, tried: tried)
+        return acquireByClusterTarget(targetsReader, from: tier, random: &random, tried: tried)
     }
 
     /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
@@ -131,7 +131,7 @@ extension PickTable {
             for position in tier.usable.slots.indices {
                 let (slot, index) = (tier.usable.slots[position], tier.usable.configuredIndex(position))
                 let inFlight = slot.inFlight
-                guard inFlight < Int(limit(index)), !tried.contains(index) else { continue }
+                guard inFlight < Int(inFlightLimit(index)), !tried.contains(index) else { continue }
                 let score = Float(inFlight &+ 1) * slot.reciprocalWeight
                 if score < least {
                     (least, chosen, ties) = (score, index, 1)
@@ -141,21 +141,21 @@ extension PickTable {
                 }
             }
             if chosen < 0 { return nil }
-            if slots[chosen].tryAcquire(limit: limit(chosen)) { return chosen }
+            if slots[chosen].tryAcquire(limit: inFlightLimit(chosen)) { return chosen }
         }
     }
 
     /// The number of candidates that an algorithm tries before it falls back to a scan of all backends.
-    private static var maxAttempts: Int { 8 }
+    private static var maxAttemptsBeforeScan: Int { 8 }
 
     /// Draws a backend other than `first`, unless it is the only one.
-    private func drawOther(
+    private func drawSecondCandidate(
         than first: Int,
         among count: Int,
         from table: AliasTable,
         random: inout FastGenerator
     ) -> Int {
-        for _ in 0..<Self.maxAttempts {
+        for _ in 0..<Self.maxAttemptsBeforeScan {
             let second = table.draw(random.next())
             if second != first { return second }
         }

@@ -1,7 +1,7 @@
 /// Picks for sticky sessions.
 extension PickTable {
     /// Whether a backend accepts new work, as opposed to only its existing sessions.
-    package func takesNewWork(_ index: Int) -> Bool { slots[index].limit > 0 }
+    package func acceptsNewRequests(_ index: Int) -> Bool { slots[index].limit > 0 }
 
     /// Acquires a sticky session's backend, unless it was already tried or is unavailable.
     ///

@@ -34,9 +34,9 @@ package final class PickTable: Sendable {
         /// Whether the backend is in this node's zone, or zones are unused (``ZoneTrafficSplit``).
         ///
         /// Hash algorithms ignore it.
-        package var isNear: Bool
+        package var isInLocalZone: Bool
         /// Whether the backend serves existing sticky sessions while it accepts no new work.
-        package var keepsSessions = false
+        package var servesStickySessions = false
         /// The backup tier, or 0 for a primary backend (``BackupTiers``).
         package var backupTier = 0
 
@@ -47,7 +47,7 @@ package final class PickTable: Sendable {
             load: BackendLoad,
             maxConnections: Int? = nil,
             share: Float = 1,
-            isNear: Bool = true
+            isInLocalZone: Bool = true
         ) {
             self.name = name
             self.weight = weight
@@ -55,7 +55,7 @@ package final class PickTable: Sendable {
             self.load = load
             self.maxConnections = maxConnections
             self.share = share
-            self.isNear = isNear
+            self.isInLocalZone = isInLocalZone
         }
 
         /// The weight multiplied by ``share``.
@@ -128,25 +128,25 @@ package final class PickTable: Sendable {
         }
         self.slots = slots
         reciprocalWeights = backends.map { 1 / Float($0.weight) }
-        let keepsSessions = backends.contains { $0.keepsSessions }
+        let servesStickySessions = backends.contains { $0.servesStickySessions }
         sessionLimits =
-            keepsSessions
-            ? backends.map { $0.keepsSessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
-        let isNear = backends.map { algorithm.isHashBased || $0.isNear }
+            servesStickySessions
+            ? backends.map { $0.servesStickySessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
+        let isInLocalZone = backends.map { algorithm.isHashBased || $0.isInLocalZone }
         localZoneTier = ZoneTier(
-            isFar: false,
+            isRemoteZone: false,
             algorithm,
             backends,
             slots: slots,
-            isIncluded: isNear,
+            isIncluded: isInLocalZone,
             previous: previous?.localZoneTier
         )
         remoteZoneTier = ZoneTier(
-            isFar: true,
+            isRemoteZone: true,
             algorithm,
             backends,
             slots: slots,
-            isIncluded: isNear.map(!),
+            isIncluded: isInLocalZone.map(!),
             previous: previous?.remoteZoneTier
         )
         hasRemoteZones = remoteZoneTier.usable.count > 0
@@ -173,7 +173,7 @@ package final class PickTable: Sendable {
     /// Picks a backend for a request and increments its in-flight count.
     ///
     /// - Parameters:
-    ///   - key: The key for hash algorithms, such as ``ClientKey/key(address:)``.
+    ///   - key: The key for hash algorithms, such as ``ClientAddressHash/key(address:)``.
     ///   - random: The calling event loop's generator.
     ///   - tried: The backends to skip because this request already tried them.
     /// - Returns: The backend, or the reason why there is none, in which case no counter changes.
@@ -187,18 +187,19 @@ package final class PickTable: Sendable {
     private func acquireActive(key: UInt64, random: inout FastGenerator, tried: TriedIndices) -> PickResult {
         switch algorithm {
         case .consistentHash: return acquireByRendezvous(key: key, tried: tried)
-        case .ipHash, .maglev: return acquireByProbing(key: key, tried: tried)
+        case .ipHash, .maglev: return acquireByTableLookup(key: key, tried: tried)
         case .leastConnections, .roundRobin, .random: break
         }
         let index =
-            hasRemoteZones ? acquireFromTiers(&random, tried) : acquire(inFar: false, random: &random, tried: tried)
+            hasRemoteZones
+            ? acquireFromTiers(&random, tried) : acquire(inRemoteZone: false, random: &random, tried: tried)
         return index.map(PickResult.backend) ?? failureResult(tried: tried)
     }
 
     private func acquireFromTiers(_ random: inout FastGenerator, _ tried: TriedIndices) -> Int? {
         let isFar = !cursor.choosesLocalZone(share: zoneSplit.localZoneShare)
-        return acquire(inFar: isFar, random: &random, tried: tried)
-            ?? acquire(inFar: !isFar, random: &random, tried: tried)
+        return acquire(inRemoteZone: isFar, random: &random, tried: tried)
+            ?? acquire(inRemoteZone: !isFar, random: &random, tried: tried)
     }
 
     /// Decrements the in-flight count of a backend picked from this table.
@@ -217,7 +218,7 @@ package final class PickTable: Sendable {
     }
 
     /// This node's current in-flight limit for a backend.
-    func limit(_ index: Int) -> Int32 {
+    func inFlightLimit(_ index: Int) -> Int32 {
         let limit = slots[index].limit
         guard let targetsReader, limit != .max else { return limit }
         return min(limit, targetsReader.limit(index))
@@ -225,12 +226,12 @@ package final class PickTable: Sendable {
 
     /// Increments a backend's in-flight count unless it was tried, is unusable or is full.
     func tryAcquire(_ index: Int, tried: TriedIndices) -> Bool {
-        !tried.contains(index) && slots[index].tryAcquire(limit: limit(index))
+        !tried.contains(index) && slots[index].tryAcquire(limit: inFlightLimit(index))
     }
 
     /// Whether an untried backend accepts new work, even if it is currently full.
-    package func hasUntried(than tried: TriedIndices) -> Bool {
-        hasUntriedActive(than: tried) || standbyTable?.hasUntried(than: tried) ?? false
+    package func hasUntriedBackend(than tried: TriedIndices) -> Bool {
+        hasUntriedActive(than: tried) || standbyTable?.hasUntriedBackend(than: tried) ?? false
     }
 
     private func hasUntriedActive(than tried: TriedIndices) -> Bool {

@@ -8,7 +8,7 @@ struct RoundRobinSchedule: Sendable {
     /// The backend at each step of one round-robin period, as an index into the weights.
     ///
     /// The period is the sum of the weights divided by their GCD.
-    let turns: [UInt32]
+    let backendSequence: [UInt32]
 
     /// Computes one period in O(sum of weights * log(count)).
     ///
@@ -16,11 +16,11 @@ struct RoundRobinSchedule: Sendable {
     init(weights: [Int]) {
         let divisor = weights.reduce(0, Self.greatestCommonDivisor)
         guard weights.count > 1, divisor > 0 else {
-            turns = weights.isEmpty ? [] : [0]
+            backendSequence = weights.isEmpty ? [] : [0]
             return
         }
         var builder = Builder(weights: weights.map { $0 / divisor })
-        turns = builder.build()
+        backendSequence = builder.build()
     }
 
     private static func greatestCommonDivisor(_ first: Int, _ second: Int) -> Int {
@@ -38,11 +38,11 @@ private struct Builder {
     let total: Int
     let slack: Int
     /// How many times each backend has been scheduled so far.
-    var turnsTaken: [Int]
+    var pickCounts: [Int]
     /// For each step, the head of a linked list of the backends that become eligible then.
     ///
     /// A backend is in at most one list.
-    var released: [Int]
+    var releaseListHeads: [Int]
     var nextReleased: [Int]
     /// A binary heap of released backends, ordered by deadline.
     var heap: [Int] = []
@@ -51,8 +51,8 @@ private struct Builder {
         self.weights = weights
         total = weights.reduce(0, +)
         slack = 2 * weights.count - 2
-        turnsTaken = Array(repeating: 0, count: weights.count)
-        released = Array(repeating: -1, count: total)
+        pickCounts = Array(repeating: 0, count: weights.count)
+        releaseListHeads = Array(repeating: -1, count: total)
         nextReleased = Array(repeating: -1, count: weights.count)
         heap.reserveCapacity(weights.count)
         // Insert in reverse, so that each linked list ends up in backend order.
@@ -60,38 +60,38 @@ private struct Builder {
     }
 
     mutating func build() -> [UInt32] {
-        var turns: [UInt32] = []
-        turns.reserveCapacity(total)
+        var backendSequence: [UInt32] = []
+        backendSequence.reserveCapacity(total)
         for turn in 0..<total {
-            var position = released[turn]
+            var position = releaseListHeads[turn]
             while position >= 0 {
                 push(position)
                 position = nextReleased[position]
             }
             // Tijdeman's theorem guarantees that at least one backend is eligible at every step.
             let chosen = popEarliest()
-            turns.append(UInt32(chosen))
-            turnsTaken[chosen] += 1
-            if turnsTaken[chosen] < weights[chosen] { release(chosen, from: turn + 1) }
+            backendSequence.append(UInt32(chosen))
+            pickCounts[chosen] += 1
+            if pickCounts[chosen] < weights[chosen] { release(chosen, from: turn + 1) }
         }
-        return turns
+        return backendSequence
     }
 
     /// Queues the backend at `position` for the step at which it next becomes eligible, but no sooner than `earliest`.
     private mutating func release(_ position: Int, from earliest: Int) {
-        let numerator = (turnsTaken[position] * slack + 1) * total
+        let numerator = (pickCounts[position] * slack + 1) * total
         let denominator = weights[position] * slack
         let turn = max(earliest, (numerator + denominator - 1) / denominator - 1)
-        nextReleased[position] = released[turn]
-        released[turn] = position
+        nextReleased[position] = releaseListHeads[turn]
+        releaseListHeads[turn] = position
     }
 
     /// Whether `first` is due before `second`.
     ///
     /// Ties go to the lower index.
     private func isEarlier(_ first: Int, _ second: Int) -> Bool {
-        let left = ((turnsTaken[first] + 1) * slack - 1) * weights[second]
-        let right = ((turnsTaken[second] + 1) * slack - 1) * weights[first]
+        let left = ((pickCounts[first] + 1) * slack - 1) * weights[second]
+        let right = ((pickCounts[second] + 1) * slack - 1) * weights[first]
         return left == right ? first < second : left < right
     }
 

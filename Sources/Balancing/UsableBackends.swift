@@ -3,15 +3,15 @@ import Base
 /// The backends that may take new work, packed densely for a scan eight at a time.
 struct UsableBackends: Sendable {
     /// The largest number of backends that is scanned directly, without first sampling random ones for an idle backend.
-    private static let maxScan = 64
+    private static let maxDirectScanCount = 64
     /// The number of random backends that are examined for an idle one before a scan.
-    private static let sampleCount = 4
+    private static let idleSampleCount = 4
 
     /// One slot per backend, for scalar access.
     let slots: [BackendSlot]
     let indices: [UInt32]
     private let blocks: [BackendSlotBlock]
-    let hasLimits: Bool
+    let hasConnectionLimits: Bool
     /// The score of the heaviest backend when it is idle: the lowest possible score.
     private let minScore: Float
 
@@ -21,7 +21,7 @@ struct UsableBackends: Sendable {
         self.slots = slots
         indices = chosen.map { UInt32($0) }
         minScore = slots.map(\.reciprocalWeight).min() ?? 0
-        hasLimits = slots.contains { $0.limit != .max }
+        hasConnectionLimits = slots.contains { $0.limit != .max }
         blocks = stride(from: 0, to: chosen.count, by: 8).map { start in
             let range = start..<min(start + 8, chosen.count)
             return BackendSlotBlock(Array(slots[range]), configured: Array(chosen[range]))
@@ -47,8 +47,8 @@ struct UsableBackends: Sendable {
     /// where first. A random draw then picks one of the occurrences, and only if it is not the first of its lane is that lane
     /// scanned again.
     func leastLoaded(random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        if count > Self.maxScan {
-            for _ in 0..<Self.sampleCount {
+        if count > Self.maxDirectScanCount {
+            for _ in 0..<Self.idleSampleCount {
                 let position = random.below(count)
                 if score(position, tried: tried) == minScore { return position }
             }
@@ -76,7 +76,7 @@ struct UsableBackends: Sendable {
             var ties = SIMD8<Int32>(repeating: 0)
             var first = SIMD8<Int32>(repeating: 0)
             for number in blocks.indices {
-                let scores = blocks[number].scores(tried: tried, hasLimits: hasLimits)
+                let scores = blocks[number].scores(tried: tried, hasLimits: hasConnectionLimits)
                 let isLess = scores .< least
                 ties.replace(with: ties &+ 1, where: scores .== least)
                 ties.replace(with: 1, where: isLess)

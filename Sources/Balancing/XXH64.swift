@@ -17,13 +17,13 @@ package enum XXH64 {
         var offset = 0
         var hash: UInt64
         if bytes.count >= 32 {
-            hash = stripes(bytes, seed: seed, offset: &offset)
+            hash = consumeStripes(bytes, seed: seed, offset: &offset)
         } else {
             hash = seed &+ prime5
         }
         hash &+= UInt64(bytes.count)
         while offset + 8 <= bytes.count {
-            hash ^= round(0, word(bytes, offset))
+            hash ^= round(0, readWord(bytes, offset))
             hash = rotate(hash, 27) &* prime1 &+ prime4
             offset += 8
         }
@@ -50,16 +50,16 @@ package enum XXH64 {
     }
 
     /// Consumes the whole 32-byte stripes, four lanes at a time.
-    private static func stripes(_ bytes: UnsafeRawBufferPointer, seed: UInt64, offset: inout Int) -> UInt64 {
+    private static func consumeStripes(_ bytes: UnsafeRawBufferPointer, seed: UInt64, offset: inout Int) -> UInt64 {
         var first = seed &+ prime1 &+ prime2
         var second = seed &+ prime2
         var third = seed
         var fourth = seed &- prime1
         while offset + 32 <= bytes.count {
-            first = round(first, word(bytes, offset))
-            second = round(second, word(bytes, offset + 8))
-            third = round(third, word(bytes, offset + 16))
-            fourth = round(fourth, word(bytes, offset + 24))
+            first = round(first, readWord(bytes, offset))
+            second = round(second, readWord(bytes, offset + 8))
+            third = round(third, readWord(bytes, offset + 16))
+            fourth = round(fourth, readWord(bytes, offset + 24))
             offset += 32
         }
         var hash = rotate(first, 1) &+ rotate(second, 7) &+ rotate(third, 12) &+ rotate(fourth, 18)
@@ -69,7 +69,7 @@ package enum XXH64 {
         return merge(hash, fourth)
     }
 
-    private static func word(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> UInt64 {
+    private static func readWord(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> UInt64 {
         UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 

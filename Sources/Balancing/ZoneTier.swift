@@ -3,11 +3,11 @@
 /// Without zones there is one tier.
 struct ZoneTier: Sendable {
     /// The maximum schedule period while some weights are scaled down.
-    private static let maxTurns = 1 << 16
+    private static let maxScheduleLength = 1 << 16
     /// The number of steps per weight unit while some weights are scaled down.
-    private static let resolution = 64
+    private static let weightResolution = 64
 
-    let isFar: Bool
+    let isRemoteZone: Bool
     let usable: UsableBackends
     /// The round-robin schedule over the usable backends.
     let schedule: RoundRobinSchedule?
@@ -18,14 +18,14 @@ struct ZoneTier: Sendable {
     /// Packs a tier's usable backends, and builds what `algorithm` needs or takes it from `previous` where weights are
     /// the same.
     init(
-        isFar: Bool,
+        isRemoteZone: Bool,
         _ algorithm: BalancingAlgorithm,
         _ backends: [PickTable.Backend],
         slots: [BackendSlot],
         isIncluded: [Bool],
         previous: ZoneTier?
     ) {
-        self.isFar = isFar
+        self.isRemoteZone = isRemoteZone
         let chosen = backends.indices.filter { isIncluded[$0] && backends[$0].acceptsWork }
         usable = UsableBackends(slots, chosen: chosen)
         weights = Self.integerWeights(backends, chosen)
@@ -42,8 +42,8 @@ struct ZoneTier: Sendable {
         let weights = chosen.map { backends[$0].weight }
         guard chosen.contains(where: { backends[$0].share < 1 }) else { return weights }
         let sum = weights.reduce(0, +)
-        var resolution = Self.resolution
-        while resolution > 1, sum * resolution > maxTurns { resolution /= 2 }
-        return chosen.map { max(1, Int((backends[$0].effectiveWeight * Float(resolution)).rounded())) }
+        var weightResolution = Self.weightResolution
+        while weightResolution > 1, sum * weightResolution > maxScheduleLength { weightResolution /= 2 }
+        return chosen.map { max(1, Int((backends[$0].effectiveWeight * Float(weightResolution)).rounded())) }
     }
 }

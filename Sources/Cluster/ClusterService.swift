@@ -10,9 +10,9 @@ import ServiceLifecycle
 /// from any thread at any time.
 package final class ClusterService: Service {
     /// How long startup waits for seed DNS lookups when the advertised address depends on them.
-    private static let lookupTimeout = TimeAmount.seconds(3)
+    private static let seedLookupTimeout = TimeAmount.seconds(3)
     /// The number of gossip intervals for which the leave announcement is repeated to members that missed it.
-    private static let lingerIntervals = 3
+    private static let leaveLingerIntervals = 3
 
     let runner: ClusterRunner
     private let eventLoop: any EventLoop
@@ -87,7 +87,8 @@ package final class ClusterService: Service {
         let lookup = runner.seedLookup.look(up: settings.seeds)
         // Waits longer for the lookup of seeds only if the node's own address depends on it.
         let usesLongTimeout = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
-        let result = try? await lookup.failing(after: usesLongTimeout ? Self.lookupTimeout : .milliseconds(50)).get()
+        let result = try? await lookup.failing(after: usesLongTimeout ? Self.seedLookupTimeout : .milliseconds(50))
+            .get()
         try await self.eventLoop.submit {
             if let result { runner.apply(result) }
             try runner.start(bound: address, saved: runner.persister.restore(found, log: runner.logger))
@@ -123,7 +124,7 @@ package final class ClusterService: Service {
         let runner = self.runner
         let hasPeers = (try? await self.eventLoop.submit { runner.leave() }.get()) ?? false
         guard hasPeers else { return }
-        let pause = TimeAmount(runner.settings.gossipInterval * Self.lingerIntervals)
+        let pause = TimeAmount(runner.settings.gossipInterval * Self.leaveLingerIntervals)
         try? await self.eventLoop.scheduleTask(in: pause) {}.futureResult.get()
     }
 
@@ -179,7 +180,7 @@ package final class ClusterService: Service {
     /// Rereads the key file without applying its keys.
     ///
     /// Returns nil in an insecure cluster.
-    package func readKeys() throws(KeyFileError) -> KeyRing? {
+    package func readKeyFile() throws(KeyFileError) -> KeyRing? {
         guard case .keyFile(let path) = self.security else { return nil }
         return try KeyFile.read(at: path)
     }
@@ -223,7 +224,7 @@ extension ClusterService {
 
 extension ConnectivitySurveyResult.Member {
     /// The member's advertised gossip address: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
-    package var addressText: String { self.address.displayString }
+    package var displayAddress: String { self.address.displayString }
 }
 
 /// Application-level queries between members.

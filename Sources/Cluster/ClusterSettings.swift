@@ -50,7 +50,7 @@ package struct ClusterSettings: Sendable {
     /// The gossip protocol's intervals, timeouts and size limits.
     package var gossip = GossipSettings()
     /// The DNS resolver options for seeds, which tests replace with a stub.
-    var lookup = SeedLookup.Options()
+    var seedLookupOptions = SeedLookup.Options()
 
     /// Whose override files this node may adopt.
     ///

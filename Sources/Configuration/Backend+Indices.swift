@@ -1,6 +1,6 @@
 extension [Pool.Backend] {
     /// The number of neighbouring entries to scan for a backend before falling back to a lookup by name.
-    private static var lookahead: Int { 4 }
+    private static var neighbourScanLimit: Int { 4 }
 
     /// Returns each backend's index in another list, matched by name, or nil if it is absent.
     ///
@@ -11,7 +11,7 @@ extension [Pool.Backend] {
         var passed: [Int] = []
         var next = 0
         for (index, backend) in enumerated() {
-            let near = next..<Swift.min(next + Self.lookahead, other.count)
+            let near = next..<Swift.min(next + Self.neighbourScanLimit, other.count)
             guard let found = near.first(where: { other[$0].name == backend.name }) else {
                 new.append(index)
                 continue

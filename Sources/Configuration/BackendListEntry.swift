@@ -15,7 +15,7 @@ package struct BackendListEntry: Sendable, Equatable {
     }
 
     /// Returns the complete backend, taking unset values from `template`.
-    package func backend(_ template: Pool.Backend) -> Pool.Backend {
+    package func makeBackend(_ template: Pool.Backend) -> Pool.Backend {
         Pool.Backend(
             name: name,
             address: address,

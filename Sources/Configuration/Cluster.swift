@@ -47,7 +47,7 @@ extension Configuration {
         }
 
         /// The highest instance number whose offset gossip ports are still valid.
-        package var maxInstance: Int {
+        package var maxInstanceNumber: Int {
             let ports = [address, advertise].compactMap { endpoint -> Int? in
                 guard case .ip(_, let port)? = endpoint, port > 0 else { return nil }
                 return port

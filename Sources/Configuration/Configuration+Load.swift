@@ -60,7 +60,7 @@ extension Configuration {
     ) throws(ConfigurationErrors) -> Configuration {
         let report = ValidationReport(file: file, host: host)
         var inclusion = IncludeResolver(report: report, environment: environment)
-        let configuration = inclusion.tree(of: bytes, named: file, sharing: shared).flatMap { root in
+        let configuration = inclusion.mergedTree(of: bytes, named: file, sharing: shared).flatMap { root in
             Configuration.read(ConfigurationValue(value: root.value, location: root.location, path: "", report: report))
         }
         report.runDeferredChecks(regex: checkRegex, file: checkFile)

@@ -2,7 +2,7 @@ import Base
 
 extension HostInfo {
     /// The name of the systemd socket at an address; nil if there is none or the name covers several addresses.
-    package func socket(at address: Endpoint?) -> String? {
+    package func systemdSocketName(at address: Endpoint?) -> String? {
         guard let address else { return nil }
         return self.sockets.filter { $0.value.count == 1 && $0.value[0].isEquivalent(to: address) }.keys.min()
     }

@@ -25,11 +25,11 @@ extension Pool {
         /// Creates a list with default settings for an http or https URL.
         package init(url: String) {
             self.url = url
-            self.name = Self.name(of: url)
+            self.name = Self.redactedURL(of: url)
         }
 
         /// Returns the URL with each query value replaced by `...`.
-        private static func name(of url: String) -> String {
+        private static func redactedURL(of url: String) -> String {
             guard let mark = url.firstIndex(of: "?") else { return url }
             let fields = url[url.index(after: mark)...].split(separator: "&").map { field in
                 field.firstIndex(of: "=").map { "\(field[...$0])..." } ?? "..."

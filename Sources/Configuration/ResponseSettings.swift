@@ -100,7 +100,7 @@ package struct ResponseSettings: Sendable, Equatable {
         ]
 
         /// Whether a media type matches ``textTypes``.
-        package static func isText(_ type: String) -> Bool {
+        package static func isCompressibleType(_ type: String) -> Bool {
             self.textTypes.contains { pattern in
                 let parts = pattern.split(separator: "*", omittingEmptySubsequences: false)
                 guard parts.count == 2 else { return pattern == type }

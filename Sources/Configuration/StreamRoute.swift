@@ -23,5 +23,5 @@ extension Listener.Timeouts {
     /// The defaults for TCP listeners: 10 s for anything before the payload, and 10 min idle.
     ///
     /// The idle timeout matches nginx's, since database and broker connections stay quiet for minutes.
-    package static let streams = Self(head: .seconds(10), body: .seconds(30), idle: .seconds(600))
+    package static let tcpDefaults = Self(head: .seconds(10), body: .seconds(30), idle: .seconds(600))
 }

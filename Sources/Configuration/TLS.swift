@@ -18,14 +18,14 @@ package enum MinimumTLSVersion: String, Sendable, CaseIterable {
 /// Cipher suites of TLS 1.2, by OpenSSL's names; those of TLS 1.3 are all good and cannot be chosen.
 package enum TLSCiphers {
     /// The cipher suites of Mozilla's intermediate profile, except DHE suites, which need DH parameters.
-    package static let intermediate = [
+    package static let mozillaIntermediate = [
         "ECDHE-ECDSA-AES128-GCM-SHA256", "ECDHE-RSA-AES128-GCM-SHA256", "ECDHE-ECDSA-AES256-GCM-SHA384",
         "ECDHE-RSA-AES256-GCM-SHA384", "ECDHE-ECDSA-CHACHA20-POLY1305", "ECDHE-RSA-CHACHA20-POLY1305",
     ]
 
     /// All configurable suites, including those for legacy clients.
-    package static let known =
-        intermediate + [
+    package static let allSupported =
+        mozillaIntermediate + [
             "ECDHE-ECDSA-AES128-SHA", "ECDHE-RSA-AES128-SHA", "ECDHE-ECDSA-AES256-SHA", "ECDHE-RSA-AES256-SHA",
             "AES128-GCM-SHA256", "AES256-GCM-SHA384", "AES128-SHA", "AES256-SHA",
         ]
@@ -125,7 +125,7 @@ extension Pool {
         /// The minimum TLS version for backend connections; default 1.2.
         package var minimumVersion: MinimumTLSVersion
         /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/mozillaIntermediate``.
-        package var ciphers = TLSCiphers.intermediate
+        package var ciphers = TLSCiphers.mozillaIntermediate
         /// Whether ALPN requests HTTP/2 (`protocol: h2`).
         package var wantsHTTP2 = false
         /// Whether each backend chooses HTTP/2 or HTTP/1.1 (`protocol: auto`).

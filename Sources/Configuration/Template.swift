@@ -62,7 +62,7 @@ package struct Template: Sendable, Equatable {
             let fallback = String(inside.dropFirst(name.count + 1))
             let logged = isForLog ? LogVariable(rawValue: String(name)) : nil
             if let part = logged.map({ Part.logged($0, fallback: fallback) })
-                ?? Self.value(String(name)).map({ Part.value($0, fallback: fallback) })
+                ?? Self.parseVariable(String(name)).map({ Part.value($0, fallback: fallback) })
             {
                 if !literal.isEmpty { parts.append(.text(literal)) }
                 literal = ""
@@ -78,7 +78,7 @@ package struct Template: Sendable, Equatable {
     }
 
     /// The variables that take no argument.
-    static let names: [(name: String, value: Variable)] = [
+    static let simpleVariables: [(name: String, value: Variable)] = [
         ("client_ip", .clientAddress), ("client_port", .clientPort), ("scheme", .scheme), ("host", .host),
         ("port", .port), ("path", .path), ("query", .query), ("request_id", .requestID),
         ("certificate_subject", .certificateSubject),
@@ -86,19 +86,19 @@ package struct Template: Sendable, Equatable {
 
     /// The list of variables, for error messages.
     static var variableListHint: String {
-        let all = names.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
+        let all = simpleVariables.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
         return "variables are " + all.joined(separator: ", ")
     }
 
-    private static func value(_ name: String) -> Variable? {
-        if let known = names.first(where: { $0.name == name }) { return known.value }
+    private static func parseVariable(_ name: String) -> Variable? {
+        if let known = simpleVariables.first(where: { $0.name == name }) { return known.value }
         if let group = Quantity.integer(name), (1...99).contains(group) { return .group(group) }
         guard let colon = name.firstIndex(of: ":") else { return nil }
         let argument = String(name[name.index(after: colon)...])
         switch name[..<colon] {
-        case "header" where NameSyntax.isToken(argument): return .header(argument.lowercased())
-        case "cookie" where NameSyntax.isToken(argument): return .cookie(argument)
-        case "map" where NameSyntax.isName(argument): return .map(argument)
+        case "header" where NameSyntax.isHTTPToken(argument): return .header(argument.lowercased())
+        case "cookie" where NameSyntax.isHTTPToken(argument): return .cookie(argument)
+        case "map" where NameSyntax.isValidName(argument): return .map(argument)
         case "query" where !argument.isEmpty: return .parameter(argument)
         default: return nil
         }

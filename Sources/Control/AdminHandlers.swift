@@ -30,7 +30,7 @@ package struct AdminHandlers: Sendable {
     /// Checks connectivity between all members.
     ///
     /// Returns nil on a standalone node.
-    package var checkMembers: @Sendable () async -> ConnectivityReport?
+    package var checkConnectivity: @Sendable () async -> ConnectivityReport?
     /// Returns the backends that operators added or removed, sorted by pool and address.
     package var backendListOverrides: @Sendable () async -> [BackendListOverrideReport]
     /// Adds or removes a backend on this node and propagates the change to the cluster.
@@ -81,7 +81,7 @@ package struct AdminHandlers: Sendable {
         override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .unsupported },
         setNodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .unsupported },
         forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .unsupported },
-        checkMembers: @escaping @Sendable () async -> ConnectivityReport? = { nil },
+        checkConnectivity: @escaping @Sendable () async -> ConnectivityReport? = { nil },
         backendListOverrides: @escaping @Sendable () async -> [BackendListOverrideReport] = { [] },
         changeBackendList: @escaping @Sendable (BackendListCommand) async -> BackendListOutcome = { _ in
             .unavailable("this node does not accept commands")
@@ -108,7 +108,7 @@ package struct AdminHandlers: Sendable {
         self.override = override
         self.setNodeDrain = setNodeDrain
         self.forgetMember = forgetMember
-        self.checkMembers = checkMembers
+        self.checkConnectivity = checkConnectivity
         self.backendListOverrides = backendListOverrides
         self.changeBackendList = changeBackendList
         self.overrides = overrides

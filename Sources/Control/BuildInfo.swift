@@ -20,7 +20,7 @@ package enum BuildInfo {
     }
 
     /// The build mode and platform, such as `release, Linux x86_64`.
-    package static var build: String { "\(mode), Linux \(architecture)" }
+    package static var buildDescription: String { "\(mode), Linux \(architecture)" }
 
     private static var mode: String {
         #if DEBUG

@@ -5,18 +5,22 @@ package struct AES128: Sendable {
     /// The key and block size in bytes.
     package static let size = 16
 
-    private var encryption = aes128_ctx()
-    private var decryption = aes128_ctx()
+    private var encryptionContext = aes128_ctx()
+    private var decryptionContext = aes128_ctx()
 
     package init(key: SymmetricKey) {
         precondition(key.bytes.count == Self.size, "an AES-128 key must be 16 bytes")
-        nettle_aes128_set_encrypt_key(&encryption, key.bytes)
-        nettle_aes128_set_decrypt_key(&decryption, key.bytes)
+        nettle_aes128_set_encrypt_key(&encryptionContext, key.bytes)
+        nettle_aes128_set_decrypt_key(&decryptionContext, key.bytes)
     }
 
-    package func encrypt(_ block: [UInt8]) -> [UInt8] { Self.apply(nettle_aes128_encrypt, encryption, to: block) }
+    package func encrypt(_ block: [UInt8]) -> [UInt8] {
+        Self.apply(nettle_aes128_encrypt, encryptionContext, to: block)
+    }
 
-    package func decrypt(_ block: [UInt8]) -> [UInt8] { Self.apply(nettle_aes128_decrypt, decryption, to: block) }
+    package func decrypt(_ block: [UInt8]) -> [UInt8] {
+        Self.apply(nettle_aes128_decrypt, decryptionContext, to: block)
+    }
 
     private static func apply(
         _ cipher: (UnsafePointer<aes128_ctx>?, Int, UnsafeMutablePointer<UInt8>?, UnsafePointer<UInt8>?) -> Void,

@@ -53,7 +53,7 @@ package struct CertificateMetadata: Sendable, Equatable {
     }
 
     /// The issuer's common name of the last certificate in a PEM chain, if any.
-    package static func topIssuerName(of pem: [UInt8]) -> String? {
+    package static func chainRootIssuerName(of pem: [UInt8]) -> String? {
         let mark = "-----BEGIN CERTIFICATE-----"
         var made: gnutls_x509_crt_t?
         guard let last = String(decoding: pem, as: UTF8.self).split(separator: mark).last,

@@ -1,10 +1,10 @@
 /// Reads consecutive DER values (ITU-T X.690).
 package struct DERReader {
     /// The bytes that were not read yet.
-    package private(set) var rest: ArraySlice<UInt8>
+    package private(set) var remainingBytes: ArraySlice<UInt8>
 
     package init(_ bytes: ArraySlice<UInt8>) {
-        self.rest = bytes
+        self.remainingBytes = bytes
     }
 
     /// The content of the next value if it has this tag.
@@ -15,25 +15,25 @@ package struct DERReader {
 
     /// Consumes the next value if it has this tag, and returns its content.
     package mutating func take(tag: UInt8) -> ArraySlice<UInt8>? {
-        guard self.rest.first == tag else { return nil }
+        guard self.remainingBytes.first == tag else { return nil }
         return self.takeAny()?.content
     }
 
     /// Consumes the next value with any tag; nil at the end or for malformed input.
     package mutating func takeAny() -> (whole: ArraySlice<UInt8>, content: ArraySlice<UInt8>)? {
-        var rest = self.rest.dropFirst()
-        guard let first = rest.popFirst() else { return nil }
+        var remainingBytes = self.remainingBytes.dropFirst()
+        guard let first = remainingBytes.popFirst() else { return nil }
         var length = Int(first)
         if first >= 0x80 {
             let count = Int(first & 0x7F)
-            guard (1...4).contains(count), rest.count >= count else { return nil }
-            length = rest.prefix(count).reduce(0) { $0 << 8 | Int($1) }
-            rest = rest.dropFirst(count)
+            guard (1...4).contains(count), remainingBytes.count >= count else { return nil }
+            length = remainingBytes.prefix(count).reduce(0) { $0 << 8 | Int($1) }
+            remainingBytes = remainingBytes.dropFirst(count)
         }
-        guard rest.count >= length else { return nil }
-        let content = rest.prefix(length)
-        let whole = self.rest[self.rest.startIndex..<content.endIndex]
-        self.rest = rest.dropFirst(length)
+        guard remainingBytes.count >= length else { return nil }
+        let content = remainingBytes.prefix(length)
+        let whole = self.remainingBytes[self.remainingBytes.startIndex..<content.endIndex]
+        self.remainingBytes = remainingBytes.dropFirst(length)
         return (whole, content)
     }
 

@@ -11,7 +11,7 @@ package final class TrustAnchors: @unchecked Sendable {
     }
 
     // Read-only after initialization, so threads may share it.
-    private let list: gnutls_x509_trust_list_t
+    private let trustList: gnutls_x509_trust_list_t
     private let depth: Int?
 
     /// Creates the trust anchors; nil if the TLS library can verify alone, because every DER certificate chains to a
@@ -26,7 +26,7 @@ package final class TrustAnchors: @unchecked Sendable {
         guard isNeeded || depth != nil || known.contains(where: { !names.contains($0.issuer) }),
             gnutls_x509_trust_list_init(&made, 0) == GNUTLS_E_SUCCESS, let list = made
         else { return nil }
-        (self.list, self.depth) = (list, depth)
+        (self.trustList, self.depth) = (list, depth)
         for certificate in known {
             _ = GnuTLSBytes.withDatum(certificate.der) {
                 gnutls_x509_trust_list_add_trust_mem(list, $0, nil, GNUTLS_X509_FMT_DER, 0, 0)
@@ -34,13 +34,13 @@ package final class TrustAnchors: @unchecked Sendable {
         }
     }
 
-    deinit { gnutls_x509_trust_list_deinit(self.list, 1) }
+    deinit { gnutls_x509_trust_list_deinit(self.trustList, 1) }
 
     /// Whether the leaf of a DER chain is currently valid and chains to one of the anchors.
     package func verify(_ chain: [[UInt8]], for purpose: Purpose) -> Bool {
         let shown = chain.compactMap { GnuTLSCertificate(der: $0) }
         guard !shown.isEmpty, shown.count == chain.count else { return false }
-        let certificates = self.depth.map { Self.path(in: shown, depth: $0) } ?? shown
+        let certificates = self.depth.map { Self.certificationPath(in: shown, depth: $0) } ?? shown
         var pointers = certificates.map { Optional($0.certificate) }
         var identifier = Array(purpose.rawValue.utf8) + [0]
         var status: UInt32 = 0
@@ -51,7 +51,7 @@ package final class TrustAnchors: @unchecked Sendable {
                 size: 0
             )
             return gnutls_x509_trust_list_verify_crt2(
-                self.list,
+                self.trustList,
                 &pointers,
                 UInt32(pointers.count),
                 &wanted,
@@ -65,7 +65,7 @@ package final class TrustAnchors: @unchecked Sendable {
     }
 
     /// The leaf and up to `depth` of its issuers, whatever order they were presented in.
-    private static func path(in shown: [GnuTLSCertificate], depth: Int) -> [GnuTLSCertificate] {
+    private static func certificationPath(in shown: [GnuTLSCertificate], depth: Int) -> [GnuTLSCertificate] {
         var (path, rest) = (Array(shown.prefix(1)), shown.dropFirst())
         while path.count <= depth, let next = rest.firstIndex(where: { $0.subject == path.last?.issuer }) {
             path.append(rest.remove(at: next))

@@ -49,25 +49,25 @@ extension Demo {
     private func readChildOutput(_ time: Duration) throws {
         guard !Interrupt.isRequested else { throw DemoInterrupted() }
         let reporters = backends.map(\.process) + (loadGenerator.map { [$0.process] } ?? [])
-        var entries = reporters.map { pollfd(fd: $0.output, events: Int16(POLLIN), revents: 0) }
+        var entries = reporters.map { pollfd(fd: $0.stdoutDescriptor, events: Int16(POLLIN), revents: 0) }
         let milliseconds = Int32(clamping: Int(time / .milliseconds(1)))
         poll(&entries, nfds_t(entries.count), milliseconds)
         for (index, backend) in backends.enumerated() {
-            let samples = backend.read()
-            evenness?.add(samples, of: index)
+            let samples = backend.readSamples()
+            loadEvenness?.add(samples, of: index)
         }
         loadGenerator?.read()
         let all = reporters + (nodes + standaloneNodes).compactMap(\.process)
         if let ended = all.first(where: { $0.termination != nil }) {
             // Ctrl-C may have ended the child first, so report an interruption instead of a child failure.
             guard !Interrupt.isRequested else { throw DemoInterrupted() }
-            throw DemoError.exitedEarly(ended.name, log: files.log(of: ended.name))
+            throw DemoError.exitedEarly(ended.name, log: files.readLog(of: ended.name))
         }
     }
 
     /// Redraws the screen, throttled to a readable rate.
     func draw() {
-        guard let screen, let loadGenerator, screen.isDue else { return }
+        guard let screen, let loadGenerator, screen.isRedrawDue else { return }
         let nodes = nodesInUse
         let reports = nodes.map { $0.backends() }
         let observer = nodes.first(where: \.isServing)
@@ -76,7 +76,7 @@ extension Demo {
                 time: .now,
                 dashboardURL: dashboardURL,
                 nodes: nodes.map(\.name),
-                observer: observer?.name ?? "-",
+                observingNodeName: observer?.name ?? "-",
                 members: observer?.members() ?? [],
                 reports: reports,
                 backends: backends.map { ($0.kind, $0.latestReport) },

@@ -22,7 +22,7 @@ package final class Demo {
     var loadGenerator: DemoLoadGenerator?
     var eventLog: DemoEventLog
     var screen: DemoScreen?
-    var evenness: LoadEvenness?
+    var loadEvenness: LoadEvenness?
     var comparison: DemoComparison?
     var startTime = ContinuousClock.now
 
@@ -63,13 +63,13 @@ package final class Demo {
         do {
             try startProcesses()
             do {
-                try playScenarios()
+                try runScenarios()
             } catch is DemoInterrupted {
                 eventLog.log("interrupted: shutting down")
             }
             try shutDown()
         } catch {
-            screen?.leave()
+            screen?.restoreTerminal()
             abortProcesses()
             if error is DemoInterrupted { throw DemoError.interrupted }
             throw error
@@ -85,14 +85,14 @@ package final class Demo {
         }
         for backend in backends {
             guard try wait(atMost: .seconds(10), until: { backend.port > 0 }) != nil else {
-                throw DemoError.notStarted(backend.kind.rawValue, log: files.log(of: backend.kind.rawValue))
+                throw DemoError.notStarted(backend.kind.rawValue, log: files.readLog(of: backend.kind.rawValue))
             }
         }
         for node in nodes { try startMember(node) }
         for node in nodes { try awaitReady(node) }
         guard try wait(atMost: .seconds(10), until: { self.nodes.allSatisfy { self.seesAllMembersAlive($0) } }) != nil
         else {
-            throw DemoError.notStarted("the cluster", log: nodes.map { files.log(of: $0.name) }.joined())
+            throw DemoError.notStarted("the cluster", log: nodes.map { files.readLog(of: $0.name) }.joined())
         }
         Console.print("cluster dashboard: \(dashboardURL)")
         let load = try DemoLoadGenerator(
@@ -114,13 +114,13 @@ package final class Demo {
         let seeds = nodes.filter { $0 !== node && $0.process != nil }.compactMap(\.gossipAddress)
         try node.start(backendPorts, cluster: .init(keyFile: keyFile, seeds: seeds))
         guard try wait(atMost: .seconds(15), until: { node.isGossiping() }) != nil else {
-            throw DemoError.notStarted(node.name, log: files.log(of: node.name))
+            throw DemoError.notStarted(node.name, log: files.readLog(of: node.name))
         }
     }
 
     func awaitReady(_ node: DemoNode) throws {
         guard try wait(atMost: .seconds(15), until: { node.isReady() }) != nil else {
-            throw DemoError.notStarted(node.name, log: files.log(of: node.name))
+            throw DemoError.notStarted(node.name, log: files.readLog(of: node.name))
         }
     }
 
@@ -131,9 +131,9 @@ package final class Demo {
 
     // MARK: Playing
 
-    private func playScenarios() throws {
+    private func runScenarios() throws {
         eventLog.log(
-            "clients send \(Self.requestsPerSecond) requests a second, \(Self.sharesText) of them to \(Self.nodeNamesText)"
+            "clients send \(Self.requestsPerSecond) requests a second, \(Self.clientSharesText) of them to \(Self.nodeNamesText)"
         )
         if !script.omittedScenarios.isEmpty {
             let titles = script.omittedScenarios.map(\.title).joined(separator: "; ")
@@ -145,10 +145,10 @@ package final class Demo {
             for slot in script.steps {
                 due += slot.length
                 switch slot.scenario {
-                case .weight: try playWeight(until: due)
-                case .drain: try playDrain(until: due)
-                case .kill: try playKill(until: due)
-                case .comparison: try playComparison(until: due)
+                case .weight: try runWeightScenario(until: due)
+                case .drain: try runDrainScenario(until: due)
+                case .kill: try runNodeKillScenario(until: due)
+                case .comparison: try runComparisonScenario(until: due)
                 }
                 // A scenario that ran too long does not shorten the following one, unless that is the final scenario.
                 if slot.scenario == .kill || script.repeats { due = max(due, .now) }
@@ -156,22 +156,22 @@ package final class Demo {
         } while script.repeats
     }
 
-    static var sharesText: String { clientShares.map { "\($0)" }.joined(separator: "/") + " %" }
+    static var clientSharesText: String { clientShares.map { "\($0)" }.joined(separator: "/") + " %" }
     private static var nodeNamesText: String { (1...clientShares.count).map { "node-\($0)" }.joined(separator: "/") }
 
     // MARK: Shutdown
 
     /// Stops the load generator, the nodes and the backends in that order, so that shutdown aborts no request.
     private func shutDown() throws {
-        screen?.leave()
+        screen?.restoreTerminal()
         let elapsed = ContinuousClock.now - startTime
         var failed: [ChildProcess] = []
-        func expectEnd(_ process: ChildProcess, within limit: Duration) {
+        func expectCleanExit(_ process: ChildProcess, within limit: Duration) {
             if process.waitForExit(until: .now + limit) != .exited(0) { failed.append(process) }
         }
         if let loadGenerator {
             loadGenerator.send(.end)
-            expectEnd(loadGenerator.process, within: .seconds(12))
+            expectCleanExit(loadGenerator.process, within: .seconds(12))
             loadGenerator.readToEnd()
         }
         for node in nodes + standaloneNodes { node.process?.send(signal: SIGTERM) }
@@ -179,10 +179,10 @@ package final class Demo {
             guard let process = node.process else { continue }
             // A node that is still starting has no SIGTERM handler yet.
             if !node.isServing, process.waitForExit(until: .now + .seconds(15)) == .killed(signal: SIGTERM) { continue }
-            expectEnd(process, within: .seconds(15))
+            expectCleanExit(process, within: .seconds(15))
         }
         for backend in backends { backend.process.closeInput() }
-        for backend in backends { expectEnd(backend.process, within: .seconds(5)) }
+        for backend in backends { expectCleanExit(backend.process, within: .seconds(5)) }
         for backend in backends { backend.readToEnd() }
         if screen != nil { for line in eventLog.lines { Console.print(line) } }
         let report = loadGenerator?.report ?? LoadResults()
@@ -195,7 +195,7 @@ package final class Demo {
         )
         for line in summary.lines { Console.print(line) }
         if !failed.isEmpty {
-            throw DemoError.uncleanExit(failed.map(\.name), log: failed.map { files.log(of: $0.name) }.joined())
+            throw DemoError.uncleanExit(failed.map(\.name), log: failed.map { files.readLog(of: $0.name) }.joined())
         }
         guard report.responseCount > report.responsesByStatusClass[4] else { throw DemoError.noTraffic }
     }

@@ -9,7 +9,7 @@ struct DemoFiles {
     func logFile(of process: String) -> String { path(of: "\(process).log") }
 
     /// Returns the start of a process's stderr, where a crash message precedes the long backtrace.
-    func log(of process: String) -> String {
+    func readLog(of process: String) -> String {
         let descriptor = open(logFile(of: process), O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return "" }
         defer { close(descriptor) }

@@ -50,7 +50,7 @@ extension Discovery {
             /// Whether all of the pool's discovery sources have been loaded at least once.
             var wasComplete = false
             /// When a connection to a backend last failed.
-            var lastFailureTime: ContinuousClock.Instant?
+            var lastConnectFailureTime: ContinuousClock.Instant?
 
             /// The pool with its discovered backends, as passed to the data plane.
             var resolvedPool: Pool {
@@ -61,7 +61,7 @@ extension Discovery {
         }
 
         /// Connection failures closer together than this are ignored, because an outage causes many.
-        private static let minFailureInterval = Duration.milliseconds(50)
+        private static let minConnectFailureInterval = Duration.milliseconds(50)
         /// How long a pool keeps its old backends while the hostnames of new ones are resolved, so that it is not empty
         /// in between.
         private static let partialGracePeriod = Duration.seconds(3)
@@ -102,7 +102,7 @@ extension Discovery.StateMachine {
         let names = Set(indices.map { next[$0].name })
         for index in indices.filter({ $0 < configuredPools.count }) + configuredPools.indices.dropFirst(next.count) {
             let name = configuredPools[index].name
-            for list in configuredPools[index].suppliedLists {
+            for list in configuredPools[index].suppliedListNames {
                 poolNamesBySuppliedList[list]?.removeAll { $0 == name }
                 if poolNamesBySuppliedList[list]?.isEmpty == true { poolNamesBySuppliedList[list] = nil }
             }
@@ -118,15 +118,15 @@ extension Discovery.StateMachine {
     }
 
     private mutating func watch(_ pool: Pool, at index: Int) {
-        for list in pool.suppliedLists { poolNamesBySuppliedList[list, default: []].append(pool.name) }
-        let (known, rejectsUnixSockets) = (pools[pool.name], pool.needsAddresses || udpPoolIndices.contains(index))
+        for list in pool.suppliedListNames { poolNamesBySuppliedList[list, default: []].append(pool.name) }
+        let (known, rejectsUnixSockets) = (pools[pool.name], pool.requiresIPBackends || udpPoolIndices.contains(index))
         // An unchanged pool becomes stale only when its lists change.
         if known?.pool != pool || known?.rejectsUnixSockets != rejectsUnixSockets { stalePoolNames.insert(pool.name) }
         var watched = known ?? WatchedPool(pool: pool, index: index, rejectsUnixSockets: rejectsUnixSockets)
         (watched.pool, watched.index, watched.rejectsUnixSockets) = (pool, index, rejectsUnixSockets)
         watched.additions = additions[pool.name] ?? []
         pools[pool.name] = watched
-        reportedPools.put(watched.resolvedPool, at: index)
+        reportedPools.setOrAppend(watched.resolvedPool, at: index)
     }
 
     /// Replaces operators' additions and removals of backends.
@@ -247,8 +247,10 @@ extension Discovery.StateMachine {
             pools[name]?.expansions = composed.expansions
             (needs.hosts, needs.families) = (composed.requiredHosts, composed.endpointsToProbe)
             setRequired(needs, for: name, at: now)
-            if lists.unloadedListNames(of: name).isEmpty, !composed.isPartial { pools[name]?.wasComplete = true }
-            let since = composed.isPartial ? watched.partialSince ?? now : nil
+            if lists.unloadedListNames(of: name).isEmpty, !composed.hasUnresolvedHosts {
+                pools[name]?.wasComplete = true
+            }
+            let since = composed.hasUnresolvedHosts ? watched.partialSince ?? now : nil
             pools[name]?.partialSince = since
             if let since, watched.reportedBackends != nil, now - since < Self.partialGracePeriod {
                 waiting.insert(name)
@@ -272,9 +274,9 @@ extension Discovery.StateMachine {
     }
 
     private mutating func setRequired(_ needs: RequiredLists, for pool: String, at now: ContinuousClock.Instant) {
-        lists.hosts.setRequired(needs.hosts, for: pool, at: now)
-        lists.services.setRequired(needs.services, for: pool, at: now)
-        lists.files.setRequired(needs.files, for: pool, at: now)
+        lists.hostAddresses.setRequired(needs.hosts, for: pool, at: now)
+        lists.srvRecords.setRequired(needs.services, for: pool, at: now)
+        lists.fileLists.setRequired(needs.files, for: pool, at: now)
         lists.urlLists.setRequired(needs.remote, for: pool, at: now)
         lists.addressFamilies.setRequired(needs.families, for: pool, at: now)
     }
@@ -283,17 +285,17 @@ extension Discovery.StateMachine {
     mutating func takeDueLookups(at now: ContinuousClock.Instant, limit: Int) -> [Lookup] {
         let families = lists.addressFamilies.takeDueKeys(at: now, limit: limit).map { endpoint -> Lookup in
             guard case .host(let host, _) = endpoint else { return .family(endpoint, []) }
-            return .family(endpoint, lists.hosts[host]?.cached.values ?? [])
+            return .family(endpoint, lists.hostAddresses[host]?.cached.values ?? [])
         }
-        return lists.hosts.takeDueKeys(at: now, limit: limit).map(Lookup.host)
-            + lists.services.takeDueKeys(at: now, limit: limit).map(Lookup.service)
+        return lists.hostAddresses.takeDueKeys(at: now, limit: limit).map(Lookup.host)
+            + lists.srvRecords.takeDueKeys(at: now, limit: limit).map(Lookup.service)
             + lists.urlLists.takeDueKeys(at: now, limit: limit).map(Lookup.remote)
             + families
     }
 
     /// The files to check for changes now.
     mutating func takeDueFiles(at now: ContinuousClock.Instant) -> [String] {
-        lists.files.takeDueKeys(at: now, limit: .max)
+        lists.fileLists.takeDueKeys(at: now, limit: .max)
     }
 
     /// Records a lookup result.
@@ -310,14 +312,14 @@ extension Discovery.StateMachine {
         let pools: Set<String>?
         switch result {
         case .host(let name, let result, let fromPeers):
-            outcome = lists.hosts.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
-            pools = lists.hosts[name]?.pools
+            outcome = lists.hostAddresses.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
+            pools = lists.hostAddresses[name]?.pools
         case .service(let name, let result, let fromPeers):
-            outcome = lists.services.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
-            pools = lists.services[name]?.pools
+            outcome = lists.srvRecords.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
+            pools = lists.srvRecords[name]?.pools
         case .file(let path, let result):
-            outcome = lists.files.receive(result, for: path, at: now, jitter: jitter)
-            pools = lists.files[path]?.pools
+            outcome = lists.fileLists.receive(result, for: path, at: now, jitter: jitter)
+            pools = lists.fileLists[path]?.pools
         case .remote(let listKey, let result, let interval, let fromPeers):
             let bounds = min(.seconds(1), interval)...interval
             outcome = lists.urlLists.receive(
@@ -326,17 +328,17 @@ extension Discovery.StateMachine {
                 for: listKey,
                 at: now,
                 jitter: jitter,
-                interval: bounds
+                lookupIntervalRange: bounds
             )
             pools = lists.urlLists[listKey]?.pools
         case .family(let endpoint, let result):
             // Unreachable hosts are reported by health checks, not here.
             stalePoolNames.formUnion(
-                lists.addressFamilies.receive(result, for: endpoint, at: now, jitter: jitter).pools
+                lists.addressFamilies.receive(result, for: endpoint, at: now, jitter: jitter).affectedPools
             )
             return nil
         }
-        stalePoolNames.formUnion(outcome.pools)
+        stalePoolNames.formUnion(outcome.affectedPools)
         return outcome.event.map { ($0, pools ?? []) }
     }
 
@@ -349,35 +351,38 @@ extension Discovery.StateMachine {
     ///
     /// `backend` is nil if no backend address was available; the pool's empty sources are then refreshed.
     mutating func connectionFailed(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
-        guard let watched = pools[name], watched.lastFailureTime.map({ now - $0 >= Self.minFailureInterval }) ?? true
+        guard let watched = pools[name],
+            watched.lastConnectFailureTime.map({ now - $0 >= Self.minConnectFailureInterval }) ?? true
         else {
             return
         }
         guard let backend else {
-            pools[name]?.lastFailureTime = now
-            lists.hosts.refreshEmptySoon(of: name, at: now)
-            lists.services.refreshEmptySoon(of: name, at: now)
+            pools[name]?.lastConnectFailureTime = now
+            lists.hostAddresses.refreshEmptySoon(of: name, at: now)
+            lists.srvRecords.refreshEmptySoon(of: name, at: now)
             return
         }
         guard case .host(let host, let port)? = watched.backends.first(where: { $0.name == backend })?.address
         else { return }
-        pools[name]?.lastFailureTime = now
-        lists.hosts.refreshSoon(host.lowercased(), at: now)
+        pools[name]?.lastConnectFailureTime = now
+        lists.hostAddresses.refreshSoon(host.lowercased(), at: now)
         lists.addressFamilies.refreshSoon(.host(host.lowercased(), port: port), at: now)
         for source in watched.pool.sources {
-            if case .srvRecords(let service) = source.kind { lists.services.refreshSoon(service.lowercased(), at: now) }
+            if case .srvRecords(let service) = source.kind {
+                lists.srvRecords.refreshSoon(service.lowercased(), at: now)
+            }
         }
     }
 }
 
 extension Pool {
     /// The names of the pool's externally supplied backend lists, such as Kubernetes endpoints.
-    fileprivate var suppliedLists: [String] {
+    fileprivate var suppliedListNames: [String] {
         sources.compactMap { if case .supplied(let list) = $0.kind { list } else { nil } }
     }
 
     /// Whether the pool's health check or TLS settings need a host and port, which rules out Unix sockets.
-    fileprivate var needsAddresses: Bool {
+    fileprivate var requiresIPBackends: Bool {
         self.healthCheck?.port != nil
             || self.tls?.verifies == true && self.tls?.serverName == nil && self.tls?.usesRequestHostForSNI == false
     }

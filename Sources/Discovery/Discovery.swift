@@ -12,7 +12,7 @@ package final class Discovery: Sendable {
     /// Wakeups dominate an idle node's CPU time.
     private static let idleInterval = Duration.seconds(1)
     /// The interval at which changes are batched and reported.
-    private static let changeInterval = Duration.milliseconds(200)
+    private static let changeBatchInterval = Duration.milliseconds(200)
     /// The delay before, and between, queries to peers for a list that was never loaded.
     private static let peerQueryDelay = Duration.milliseconds(500)
     /// The maximum number of lookups of one kind started per poll.
@@ -106,14 +106,14 @@ package final class Discovery: Sendable {
     ///
     /// Nil if unknown.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
-        state.withLock { $0.lists.hosts[host]?.cached.aged(at: .now) }
+        state.withLock { $0.lists.hostAddresses[host]?.cached.aged(at: .now) }
     }
 
     /// The cached SRV records of a name, for responding to cluster peers.
     ///
     /// Nil if unknown.
     package func services(of name: String) -> AgedList<ServiceRecord>? {
-        state.withLock { $0.lists.services[name]?.cached.aged(at: .now) }
+        state.withLock { $0.lists.srvRecords[name]?.cached.aged(at: .now) }
     }
 
     /// The backend list from the first URL that `matches` selects, for other nodes.
@@ -138,7 +138,7 @@ package final class Discovery: Sendable {
                 while (try? await Task.sleep(for: self.interval)) != nil { self.runDueLookups() }
             }
             group.addTask {
-                while (try? await Task.sleep(for: Self.changeInterval)) != nil {
+                while (try? await Task.sleep(for: Self.changeBatchInterval)) != nil {
                     if self.state.withLock({ $0.hasChanges }) { await changed() }
                 }
             }
@@ -168,14 +168,16 @@ package final class Discovery: Sendable {
     }
 
     /// The discovery sources that neither this node nor a peer has ever loaded, or nil if no pool uses discovery.
-    package var unloadedListNames: [String]? { state.withLock { $0.lists.areEmpty ? nil : $0.unloadedListNames } }
+    package var unloadedListNames: [String]? {
+        state.withLock { $0.lists.hasNothingToPoll ? nil : $0.unloadedListNames }
+    }
 
     /// The status of every discovery source (hostname, SRV name, file or URL) in use.
     package var sourceStatuses: [DiscoverySourceStatus] { state.withLock { $0.sourceStatuses(at: .now) } }
 
     // MARK: Lookups
 
-    private var interval: Duration { state.withLock { $0.lists.areEmpty } ? Self.idleInterval : Self.interval }
+    private var interval: Duration { state.withLock { $0.lists.hasNothingToPoll } ? Self.idleInterval : Self.interval }
 
     /// Updates the pools' backends from the known lists, and begins the lookups that are due.
     private func runDueLookups() {
@@ -197,7 +199,7 @@ package final class Discovery: Sendable {
     private func perform(to request: StateMachine.Lookup) async -> StateMachine.Completion {
         switch request {
         case .host(let name):
-            let isNew = state.withLock { $0.lists.hosts[name]?.cached.wasLoaded != true }
+            let isNew = state.withLock { $0.lists.hostAddresses[name]?.cached.wasLoaded != true }
             let (result, fromPeers) = await lookUpWithPeerFallback(isNew: isNew) { [lookup] in
                 await lookup.addresses(of: name)
             } or: {
@@ -205,7 +207,7 @@ package final class Discovery: Sendable {
             }
             return .host(name, result, fromPeers: fromPeers)
         case .service(let name):
-            let isNew = state.withLock { $0.lists.services[name]?.cached.wasLoaded != true }
+            let isNew = state.withLock { $0.lists.srvRecords[name]?.cached.wasLoaded != true }
             let (result, fromPeers) = await lookUpWithPeerFallback(isNew: isNew) { [lookup] in
                 await lookup.services(of: name)
             } or: {
@@ -231,14 +233,14 @@ package final class Discovery: Sendable {
         or queryPeers: @escaping @Sendable (PeerListQueries) async -> AgedList<Value>?
     ) async -> (DiscoveryResult<Value>, AgedList<Value>?) {
         let peerQueries = peerQueries.withLock { $0 }
-        @Sendable func both() async -> (DiscoveryResult<Value>, AgedList<Value>?) {
+        @Sendable func lookUpThenQueryPeers() async -> (DiscoveryResult<Value>, AgedList<Value>?) {
             let result = await query()
             guard case .failed = result, let peerQueries else { return (result, nil) }
             return (result, await queryPeers(peerQueries))
         }
-        guard isNew, let peerQueries else { return await both() }
+        guard isNew, let peerQueries else { return await lookUpThenQueryPeers() }
         let (answers, first) = AsyncStream.makeStream(of: (DiscoveryResult<Value>, AgedList<Value>?).self)
-        Task { first.yield(await both()) }
+        Task { first.yield(await lookUpThenQueryPeers()) }
         let others = Task {
             while (try? await Task.sleep(for: Self.peerQueryDelay)) != nil {
                 guard let fromPeers = await queryPeers(peerQueries) else { continue }

@@ -38,10 +38,10 @@ extension Discovery.StateMachine {
     /// The status of every pool's discovery sources, sorted by pool.
     func sourceStatuses(at now: ContinuousClock.Instant) -> [DiscoverySourceStatus] {
         poolNames.flatMap { pool in
-            statuses(.file, lists.files, of: pool, at: now) { $0 }
+            statuses(.file, lists.fileLists, of: pool, at: now) { $0 }
                 + statuses(.url, lists.urlLists, of: pool, at: now, named: \.name)
-                + statuses(.srv, lists.services, of: pool, at: now) { $0 }
-                + statuses(.host, lists.hosts, of: pool, at: now) { $0 }
+                + statuses(.srv, lists.srvRecords, of: pool, at: now) { $0 }
+                + statuses(.host, lists.hostAddresses, of: pool, at: now) { $0 }
         }
     }
 
@@ -56,7 +56,7 @@ extension Discovery.StateMachine {
             guard let list = lists[key] else { return nil }
             let held = list.cached
             let state: DiscoverySourceStatus.State =
-                if !held.hasResult {
+                if !held.hasCompletedLookup {
                     .unknown
                 } else if held.problem == nil {
                     .current
@@ -69,7 +69,7 @@ extension Discovery.StateMachine {
                 name: name(key),
                 state: state,
                 count: held.values.count,
-                age: held.confirmedAt.map { now - $0 },
+                age: held.lastSuccessTime.map { now - $0 },
                 failureCount: list.failureCount,
                 error: held.problem?.reason
             )

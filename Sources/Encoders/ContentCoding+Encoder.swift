@@ -4,7 +4,7 @@ extension ContentCoding {
     /// The highest gzip level that uses ISA-L.
     ///
     /// At these levels zlib takes three times as long for 1 % smaller output.
-    private static let maxIsalLevel = 2
+    private static let maxLevelForFastGzip = 2
 
     /// Creates an encoder for this coding.
     ///
@@ -14,7 +14,7 @@ extension ContentCoding {
     /// - Returns: Nil if out of memory.
     package func encoder(level: Int, usesLowMemory: Bool) -> (any BodyEncoder)? {
         switch self {
-        case .gzip where level <= Self.maxIsalLevel && !usesLowMemory: FastGzipEncoder()
+        case .gzip where level <= Self.maxLevelForFastGzip && !usesLowMemory: FastGzipEncoder()
         case .gzip: GzipEncoder(level: level, usesLowMemory: usesLowMemory)
         case .zstd: ZstdEncoder(level: level, usesLowMemory: usesLowMemory)
         }

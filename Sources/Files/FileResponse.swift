@@ -15,17 +15,17 @@ package enum FileResponse {
 
 struct FileResponseHead {
     private let metadata: StaticFileMetadata
-    private let type: [UInt8]
+    private let contentType: [UInt8]
     /// The coding of a precompressed file; nil for the original.
     private let coding: ContentCoding?
     /// Whether the response depends on Accept-Encoding.
-    private let variesByEncoding: Bool
+    private let variesByAcceptEncoding: Bool
 
-    init(_ metadata: StaticFileMetadata, type: [UInt8], coding: ContentCoding?, variesByEncoding: Bool) {
+    init(_ metadata: StaticFileMetadata, contentType: [UInt8], coding: ContentCoding?, variesByAcceptEncoding: Bool) {
         self.metadata = metadata
-        self.type = type
+        self.contentType = contentType
         self.coding = coding
-        self.variesByEncoding = variesByEncoding
+        self.variesByAcceptEncoding = variesByAcceptEncoding
     }
 
     static func status(of verdict: FilePreconditions.Outcome) -> Int {
@@ -58,13 +58,13 @@ struct FileResponseHead {
         head += "\r\nETag: ".utf8
         head += self.metadata.etag
         head += "\r\nAccept-Ranges: bytes\r\n".utf8
-        if self.variesByEncoding { head += "Vary: Accept-Encoding\r\n".utf8 }
+        if self.variesByAcceptEncoding { head += "Vary: Accept-Encoding\r\n".utf8 }
         return head
     }
 
     private func appendContentHeaders(length: Int, in head: inout [UInt8]) {
         head += "Content-Type: ".utf8
-        head += self.type
+        head += self.contentType
         head += "\r\nContent-Length: \(length)\r\n".utf8
         if let coding = self.coding { head += "Content-Encoding: \(coding.name)\r\n".utf8 }
     }

@@ -1,7 +1,7 @@
 /// Maps file extensions to media types.
 struct MediaTypes {
     /// Space-separated lowercase extensions, by media type.
-    private static let defaults: [String: String] = [
+    private static let defaultExtensionsByType: [String: String] = [
         "application/atom+xml": "atom",
         "application/epub+zip": "epub",
         "application/gzip": "gz tgz",
@@ -74,30 +74,30 @@ struct MediaTypes {
     ]
 
     private static let defaultsByExtension: [String: String] = {
-        var types: [String: String] = [:]
-        for (type, extensions) in defaults {
-            for name in extensions.split(separator: " ") { types[String(name)] = type }
+        var typesByExtension: [String: String] = [:]
+        for (type, extensions) in defaultExtensionsByType {
+            for name in extensions.split(separator: " ") { typesByExtension[String(name)] = type }
         }
-        return types
+        return typesByExtension
     }()
 
-    private let types: [[UInt8]: [UInt8]]
+    private let typesByExtension: [[UInt8]: [UInt8]]
 
     /// Combines the default types with additional ones, keyed by lowercase extension.
     init(and additional: [String: String]) {
         let all = Self.defaultsByExtension.merging(additional) { $1 }
-        self.types = Dictionary(uniqueKeysWithValues: all.map { (Array($0.key.utf8), Array($0.value.utf8)) })
+        self.typesByExtension = Dictionary(uniqueKeysWithValues: all.map { (Array($0.key.utf8), Array($0.value.utf8)) })
     }
 
     /// The fallback type, which browsers download instead of displaying.
-    private static let unknown = Array("application/octet-stream".utf8)
+    private static let fallbackType = Array("application/octet-stream".utf8)
 
     func type(of path: [UInt8]) -> [UInt8] {
         let name = path[(path.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]
-        guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return Self.unknown }
+        guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return Self.fallbackType }
         let fileExtension = name[(dot + 1)...].map {
             (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0
         }
-        return self.types[fileExtension] ?? Self.unknown
+        return self.typesByExtension[fileExtension] ?? Self.fallbackType
     }
 }

@@ -10,9 +10,9 @@ package final class OpenFile: Sendable {
     /// The modification time in Unix seconds.
     package let modificationTime: Int
 
-    private static let openCount = Atomic<Int>(0)
+    private static let openFileCount = Atomic<Int>(0)
     /// The limit on open files, which reserves the remaining descriptors for connections.
-    private static let maxOpen: Int = {
+    private static let maxOpenFiles: Int = {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 128 }
         return max(16, Int(clamping: limit.rlim_max) / 8)
@@ -26,7 +26,7 @@ package final class OpenFile: Sendable {
     ///   - mayBlock: Whether blocking disk I/O is allowed.
     /// - Throws: If the file is missing or cannot be opened.
     init?(_ path: [UInt8], below directory: borrowing DirectoryHandle, mayBlock: Bool) throws(StaticFileError) {
-        guard Self.openCount.load(ordering: .relaxed) < Self.maxOpen else { throw .tooManyOpen }
+        guard Self.openFileCount.load(ordering: .relaxed) < Self.maxOpenFiles else { throw .tooManyOpen }
         // Without O_NONBLOCK, opening a FIFO would block until it has a writer.
         let flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK
         self.descriptor = try directory.open(path, flags, mayBlock: mayBlock)
@@ -37,12 +37,12 @@ package final class OpenFile: Sendable {
         }
         self.size = Int(status.st_size)
         self.modificationTime = status.st_mtim.tv_sec
-        Self.openCount.add(1, ordering: .relaxed)
+        Self.openFileCount.add(1, ordering: .relaxed)
     }
 
     deinit {
         close(self.descriptor)
-        Self.openCount.subtract(1, ordering: .relaxed)
+        Self.openFileCount.subtract(1, ordering: .relaxed)
     }
 
     package enum ReadResult: Equatable {

@@ -13,7 +13,7 @@ package struct StaticFileLookup: Sendable {
     /// The conditional and range headers, if any.
     let conditions: FilePreconditions?
     /// Whether this is an unconditional request for the whole, untransformed file.
-    package var isPlainGet: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
+    package var isUnconditionalFullGet: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
 
     /// Creates a request.
     ///
@@ -70,11 +70,11 @@ struct FilePreconditions {
         } else if let date = HTTPDate.parseUnixSeconds(self.ifModifiedSince), file.modificationTime <= date {
             return .notModified
         }
-        return self.appliesRange(file) ? Self.parseRange(self.range, of: file.size) : .whole
+        return self.shouldHonorRange(file) ? Self.parseRange(self.range, of: file.size) : .whole
     }
 
     /// Whether Range is present and If-Range, if any, matches the file.
-    private func appliesRange(_ file: StaticFileMetadata) -> Bool {
+    private func shouldHonorRange(_ file: StaticFileMetadata) -> Bool {
         guard !self.range.isEmpty else { return false }
         guard !self.ifRange.isEmpty else { return true }
         return self.ifRange == file.etag || HTTPDate.parseUnixSeconds(self.ifRange) == file.modificationTime

@@ -31,10 +31,10 @@ package final class StaticFileServer: Sendable {
     /// Larger ones are streamed at the client's pace.
     private static let maxBufferedSize = 16_384
     private static let slash = UInt8(ascii: "/")
-    private static let wellKnown = Array(".well-known".utf8)
+    private static let wellKnownDirectoryName = Array(".well-known".utf8)
 
     private let rootPath: String
-    private let candidates: [CandidatePath]
+    private let candidatePaths: [CandidatePath]
     private let indexFileNames: [[UInt8]]
     private let precompressedCodings: [ContentCoding]
     private let servesDotfiles: Bool
@@ -42,7 +42,7 @@ package final class StaticFileServer: Sendable {
 
     package init(_ files: Route.Files) {
         self.rootPath = files.directory
-        self.candidates = files.tryPaths.map { CandidatePath($0) }
+        self.candidatePaths = files.tryPaths.map { CandidatePath($0) }
         self.indexFileNames = files.index.map { Array($0.utf8) }
         self.precompressedCodings = files.isPrecompressed ? [.zstd, .gzip] : []
         self.servesDotfiles = files.servesDotfiles
@@ -56,7 +56,7 @@ package final class StaticFileServer: Sendable {
         guard self.servesDotfiles || !Self.isHidden(request.path), !request.path.contains(0) else { throw .missing }
         let directory = try DirectoryHandle(self.rootPath, mayBlock: mayBlock)
         var last: [UInt8]?
-        for candidate in self.candidates {
+        for candidate in self.candidatePaths {
             let path = candidate.path(for: request.path)
             guard path != last else { continue }
             last = path
@@ -123,9 +123,9 @@ package final class StaticFileServer: Sendable {
         let verdict = request.conditions?.evaluate(on: metadata) ?? .whole
         let head = FileResponseHead(
             metadata,
-            type: self.mediaTypes.type(of: path),
+            contentType: self.mediaTypes.type(of: path),
             coding: coding,
-            variesByEncoding: !self.precompressedCodings.isEmpty
+            variesByAcceptEncoding: !self.precompressedCodings.isEmpty
         )
         .serialized(for: verdict)
         let part: Range<Int> =
@@ -158,7 +158,7 @@ package final class StaticFileServer: Sendable {
 
     private static func isHidden(_ path: [UInt8]) -> Bool {
         path.split(separator: self.slash).contains {
-            $0.first == UInt8(ascii: ".") && !$0.elementsEqual(self.wellKnown)
+            $0.first == UInt8(ascii: ".") && !$0.elementsEqual(self.wellKnownDirectoryName)
         }
     }
 }

@@ -21,7 +21,7 @@ package struct GossipMachine: Sendable {
     }
 
     let localIdentity: MemberIdentity
-    let localHash: UInt64
+    let localNameHash: UInt64
     let settings: GossipSettings
     var random: SeededGenerator
     /// The monotonic time.
@@ -33,7 +33,7 @@ package struct GossipMachine: Sendable {
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
     var isJoined = false
     /// Whether ``GossipEffect/noPeersFound`` has been emitted.
-    var isAlone = false
+    var didReportNoPeers = false
     /// Whether the warning that peers cannot reach this node has been logged.
     var didLogUnreachable = false
     /// Set while a newer node has this node's name.
@@ -48,7 +48,7 @@ package struct GossipMachine: Sendable {
     var probes: [Probe] = []
     var relayedProbes: [RelayedProbe] = []
     var suspicions: [Suspicion] = []
-    var verifications = LivenessVerifications()
+    var livenessChecks = LivenessVerifications()
     var lastSequence: UInt64
 
     var updates = GossipUpdateQueue()
@@ -64,7 +64,7 @@ package struct GossipMachine: Sendable {
     var seeds: SeedList
     /// The last ping sent to a seed address, used to detect a seed that is this node itself.
     var seedPing: (sequence: UInt64, address: PeerAddress)?
-    var exchanges = PendingExchanges()
+    var exchanges = PendingTCPRequests()
     var antiEntropy = AntiEntropyScheduler()
     /// The connectivity checks between members.
     var connectivity = ConnectivityState()
@@ -74,7 +74,7 @@ package struct GossipMachine: Sendable {
     var certificateDigest: UInt64?
     /// The changes made so far while merging a peer's full state, or nil outside a merge.
     var mergedChanges: MergedChanges?
-    var links = LinkMonitor()
+    var linkMonitor = LinkMonitor()
 
     var timers = GossipTimers()
     var logLimiter = GossipLogLimiter()
@@ -98,7 +98,7 @@ package struct GossipMachine: Sendable {
     ) {
         self.localIdentity = localIdentity
         self.settings = settings
-        localHash = HashMixer.hash(localIdentity.name)
+        localNameHash = HashMixer.hash(localIdentity.name)
         random = SeededGenerator(seed: seed)
         lastSequence = random.next() &>> 24
         let record = MemberRecord(
@@ -109,8 +109,8 @@ package struct GossipMachine: Sendable {
             metadata: metadata
         )
         table = MemberTable(local: record, ipVersions: settings.ipVersions)
-        localHealth = LocalHealth(maxMultiplier: settings.maxLocalHealth)
-        rttEstimator = RTTEstimator(range: settings.probeTimeout)
+        localHealth = LocalHealth(maxMultiplier: settings.maxLocalHealthMultiplier)
+        rttEstimator = RTTEstimator(timeoutRange: settings.probeTimeout)
         overrides = OverrideStore(
             maxCount: settings.maxOverrides,
             retention: settings.tombstoneRetention.wholeMilliseconds
@@ -156,9 +156,9 @@ package struct GossipMachine: Sendable {
         case .timer: break
         case .packet(let payload, let sender, let source): receive(payload, from: sender, source: source)
         case .sendFailed(let address): sendFailed(to: address)
-        case .exchangeEnded(let id, let response, let sender): endExchange(id, response: response, sender: sender)
-        case .metadata(let metadata): setLocal(metadata)
-        case .addresses(let addresses): setLocal(addresses)
+        case .exchangeEnded(let id, let response, let sender): handleTCPResult(id, response: response, sender: sender)
+        case .metadata(let metadata): setLocalMetadata(metadata)
+        case .addresses(let addresses): setLocalAddresses(addresses)
         case .load(let report): setLocal(report)
         case .healthReports(let healthReports): setLocal(healthReports)
         case .setOverride(let subject, let value, let expiry): setOverride(subject, value: value, expiry: expiry)

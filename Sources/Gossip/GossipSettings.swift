@@ -13,7 +13,7 @@ package struct GossipSettings: Sendable, Equatable {
     /// The number of independent accusations at which the suspicion timeout reaches its minimum.
     package var suspicionConfirmations = 3
     /// The worst local health multiplier (Lifeguard): 1 is healthy.
-    package var maxLocalHealth = 8
+    package var maxLocalHealthMultiplier = 8
     /// The interval between dedicated update packets, as opposed to updates piggybacked on probes.
     package var updateInterval = Duration.milliseconds(100)
     /// The number of members that receive each round of updates.
@@ -37,7 +37,7 @@ package struct GossipSettings: Sendable, Equatable {
     /// The maximum UDP payload size: 1,200 bytes minus the sealing overhead.
     package var maxPayload = 1_100
     /// The maximum TCP payload size in bytes.
-    package var maxTransfer = 4 << 20
+    package var maxTransferBytes = 4 << 20
     /// The maximum number of known members.
     ///
     /// Further members are rejected and logged.
@@ -45,13 +45,13 @@ package struct GossipSettings: Sendable, Equatable {
     /// The maximum number of overrides of each kind, including tombstones.
     package var maxOverrides = 16_384
     /// The maximum length in bytes of a pool or backend name in an override, set by the wire format.
-    package var maxName = PayloadFormat.maxName
+    package var maxNameLength = PayloadFormat.maxNameLength
     /// The maximum number of health reports stored per member.
     package var maxHealthReports = 16_384
     /// The most live members for which load is sent in a full mesh.
     ///
     /// Larger clusters use a ``RelayPlan``.
-    package var maxMesh = 64
+    package var maxFullMeshMembers = 64
     /// The period within which every backend's load and health report is resent, even if unchanged.
     package var refreshPeriod = Duration.seconds(1)
     /// The interval between link checks.

@@ -18,7 +18,7 @@ struct ByteWriter {
 
     @inline(__always)
     mutating func write(_ source: UnsafeRawPointer, count: Int) {
-        requireRoom(for: count)
+        requireCapacity(for: count)
         cursor.copyMemory(from: source, byteCount: count)
         cursor += count
     }
@@ -39,7 +39,7 @@ struct ByteWriter {
     }
 
     @inline(__always)
-    private func requireRoom(for count: Int) {
+    private func requireCapacity(for count: Int) {
         precondition(count <= cursor.distance(to: end), "the buffer is too small for the head")
     }
 
@@ -48,7 +48,7 @@ struct ByteWriter {
         var divisor: UInt64 = 1
         while number / divisor >= 10 { divisor &*= 10 }
         while divisor > 0 {
-            requireRoom(for: 1)
+            requireCapacity(for: 1)
             cursor.storeBytes(of: Octet.zero &+ UInt8(truncatingIfNeeded: number / divisor % 10), as: UInt8.self)
             cursor += 1
             divisor /= 10

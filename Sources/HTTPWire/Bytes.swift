@@ -42,7 +42,7 @@ extension UnsafeRawPointer {
 
     /// The eight bytes at an offset, the first in the lowest bits.
     @inline(__always)
-    func word(at offset: Int) -> UInt64 {
+    func loadWord(at offset: Int) -> UInt64 {
         UInt64(littleEndian: loadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
@@ -50,10 +50,10 @@ extension UnsafeRawPointer {
     ///
     /// Never reads at or beyond `end`.
     @inline(__always)
-    func word(at offset: Int, length: Int, end: Int) -> UInt64 {
-        if length >= 8 { return word(at: offset) }
+    func loadWord(at offset: Int, length: Int, end: Int) -> UInt64 {
+        if length >= 8 { return loadWord(at: offset) }
         if offset &+ 8 <= end {
-            return word(at: offset) & (~0 &>> (64 &- 8 &* UInt64(truncatingIfNeeded: length)))
+            return loadWord(at: offset) & (~0 &>> (64 &- 8 &* UInt64(truncatingIfNeeded: length)))
         }
         var word: UInt64 = 0
         for index in 0..<length {
@@ -68,7 +68,7 @@ package enum ASCII {
     /// Whether `text` equals `lowercase`, which must be in lower case already; bytes above 0x7F equal only themselves.
     package static func equals(_ text: UnsafeRawBufferPointer, lowercase: UnsafeRawBufferPointer) -> Bool {
         guard text.count == lowercase.count else { return false }
-        for index in 0..<text.count where lowered(text[index]) != lowercase[index] { return false }
+        for index in 0..<text.count where lowercased(text[index]) != lowercase[index] { return false }
         return true
     }
 
@@ -80,11 +80,11 @@ package enum ASCII {
     /// Whether two byte strings are equal, ignoring ASCII case.
     package static func equalsIgnoringCase(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
         guard left.count == right.count else { return false }
-        for index in 0..<left.count where lowered(left[index]) != lowered(right[index]) { return false }
+        for index in 0..<left.count where lowercased(left[index]) != lowercased(right[index]) { return false }
         return true
     }
 
     /// Lowercases an ASCII letter and leaves other bytes unchanged.
     @inline(__always)
-    static func lowered(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }
+    static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }
 }

@@ -30,7 +30,7 @@ package struct CDNLoopToken {
     /// Whether a list member equals this token, ignoring whitespace that other proxies may have added.
     fileprivate func matches(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
         var position = 0
-        for byte in member where !ByteClass.isBlank(byte) {
+        for byte in member where !ByteClass.isSpaceOrTab(byte) {
             guard position < length else { return false }
             guard byte == (position < prefix.count ? prefix[position] : pool[position - prefix.count]) else {
                 return false
@@ -48,7 +48,7 @@ extension HeadParser {
     /// Whether the last parsed request already carries the token, which indicates a loop.
     package func containsLoopToken(_ token: CDNLoopToken, in bytes: UnsafeRawBufferPointer) -> Bool {
         (0..<headerCount).contains { index in
-            header(index).known == .cdnLoop
+            header(index).knownHeader == .cdnLoop
                 && header(index).value.slice(of: bytes).split(separator: Octet.comma).contains(where: token.matches)
         }
     }

@@ -62,7 +62,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
                 usedLenientParsing: false
             )
         }
-        let isPadded = start > 0 || ByteClass.isBlank(base[octet: offset])
+        let isPadded = start > 0 || ByteClass.isSpaceOrTab(base[octet: offset])
         switch sender {
         case .client:
             offset = try extensionsEnd(base, from: offset, to: end)
@@ -112,7 +112,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
                 offset = try skipWhitespace(base, from: offset + 1, to: end)
                 textEnd =
                     base[octet: offset] == Octet.quote
-                    ? try quotedEnd(base, from: offset + 1, to: end)
+                    ? try quotedStringEnd(base, from: offset + 1, to: end)
                     : try tokenEnd(base, from: offset, to: end)
                 offset = try skipWhitespace(base, from: textEnd, to: end)
             }
@@ -129,7 +129,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         -> Int
     {
         var offset = start
-        while offset < end, ByteClass.isBlank(base[octet: offset]) { offset += 1 }
+        while offset < end, ByteClass.isSpaceOrTab(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }
         return offset
     }
@@ -146,7 +146,8 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after a quoted string; always less than `end`.
-    private static func quotedEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
+    private static func quotedStringEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int)
+        throws(ParseInterruption)
         -> Int
     {
         var offset = start

@@ -77,7 +77,7 @@ package struct ChunkedDecoder: Sendable {
     /// The maximum length of a chunk-size line in bytes, including CRLF.
     ///
     /// It is small because chunk extensions have no known use.
-    package static let maxSizeLine = 256
+    package static let maxSizeLineLength = 256
 
     private enum State {
         /// Expecting a chunk-size line.
@@ -149,13 +149,13 @@ package struct ChunkedDecoder: Sendable {
 
     private mutating func decodeSizeLine(_ base: UnsafeRawPointer, _ count: Int) -> ChunkedEvent {
         do throws(ChunkSizeLine.ParseInterruption) {
-            let line = try ChunkSizeLine.parse(base, to: min(count, Self.maxSizeLine), from: sender)
+            let line = try ChunkSizeLine.parse(base, to: min(count, Self.maxSizeLineLength), from: sender)
             state = line.size == 0 ? .trailers : .data(line.size)
             if line.usedLenientParsing { usedLenientParsing = true }
             return line.isCanonical ? .framing(line.length) : .nonCanonicalSizeLine(line.length, size: line.size)
         } catch {
             switch error {
-            case .incomplete: return count >= Self.maxSizeLine ? .failed(.sizeLineTooLong) : .needMore
+            case .incomplete: return count >= Self.maxSizeLineLength ? .failed(.sizeLineTooLong) : .needMore
             case .failed(let error): return .failed(error)
             }
         }
@@ -169,7 +169,7 @@ package struct ChunkedDecoder: Sendable {
         let end = min(count, trailers.limits.headerSize)
         var scanner = HeadScanner(base, to: end)
         do throws(HeadParseInterruption) {
-            if try scanner.consumeSectionEnd() {
+            if try scanner.consumeEndOfHeaders() {
                 state = .ended
                 return .end(scanner.position)
             }
@@ -177,41 +177,41 @@ package struct ChunkedDecoder: Sendable {
             // Check whether the backend folds the value onto the next line.
             if sender == .backend {
                 guard scanner.position < end else { throw .incomplete }
-                if ByteClass.isBlank(base[octet: scanner.position]) { throw .failed(.foldedLine) }
+                if ByteClass.isSpaceOrTab(base[octet: scanner.position]) { throw .failed(.foldedLine) }
             }
             guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
-            chargeTrailerLine(scanner.position)
+            countTrailerLineAgainstLimits(scanner.position)
             let name = UnsafeRawBufferPointer(start: base, count: header.name.count)
-            return mayForward(name, hopByHopNames) ? .framing(scanner.position) : .drop(scanner.position)
+            return mayForwardTrailer(name, hopByHopNames) ? .framing(scanner.position) : .drop(scanner.position)
         } catch {
             switch error {
             case .failed(let error):
                 guard sender == .backend else { return .failed(.malformedTrailer(error)) }
                 let bytes = UnsafeRawBufferPointer(start: base, count: end)
-                return lenientTrailerLine(bytes, hopByHopNames) ?? incompleteTrailer(count)
-            case .incomplete: return incompleteTrailer(count)
+                return decodeLenientTrailerLine(bytes, hopByHopNames) ?? eventForIncompleteTrailer(count)
+            case .incomplete: return eventForIncompleteTrailer(count)
             }
         }
     }
 
-    private func incompleteTrailer(_ count: Int) -> ChunkedEvent {
+    private func eventForIncompleteTrailer(_ count: Int) -> ChunkedEvent {
         count >= trailers.limits.headerSize ? .failed(.trailersTooLarge) : .needMore
     }
 
     /// Counts a trailer line against the limits.
-    private mutating func chargeTrailerLine(_ count: Int) {
+    private mutating func countTrailerLineAgainstLimits(_ count: Int) {
         trailers.limits.headerCount -= 1
         trailers.limits.headerSize -= count
     }
 
     /// Whether a trailer with this name may be forwarded.
-    private func mayForward(_ name: UnsafeRawBufferPointer, _ hopByHopNames: HeaderNameSet) -> Bool {
+    private func mayForwardTrailer(_ name: UnsafeRawBufferPointer, _ hopByHopNames: HeaderNameSet) -> Bool {
         if hopByHopNames.contains(name) { return false }
         return trailers.staySeparateFromHeaders ? !TrailerFilter.isHopByHop(name) : TrailerFilter.mayBeForwarded(name)
     }
 
     /// Parses a backend's malformed trailer line; nil if it is incomplete.
-    private mutating func lenientTrailerLine(
+    private mutating func decodeLenientTrailerLine(
         _ bytes: UnsafeRawBufferPointer,
         _ hopByHopNames: HeaderNameSet
     ) -> ChunkedEvent? {
@@ -222,8 +222,8 @@ package struct ChunkedDecoder: Sendable {
             return repaired(lines.position, Self.lineEnd)
         }
         guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
-        chargeTrailerLine(lines.position)
-        guard let header = LenientHeader(line), mayForward(header.name, hopByHopNames) else {
+        countTrailerLineAgainstLimits(lines.position)
+        guard let header = LenientHeader(line), mayForwardTrailer(header.name, hopByHopNames) else {
             usedLenientParsing = true
             return .drop(lines.position)
         }

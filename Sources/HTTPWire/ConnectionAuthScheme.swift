@@ -4,7 +4,7 @@
 enum ConnectionAuthScheme {
     /// Whether credentials or a challenge use the NTLM or Negotiate scheme.
     static func isUsed(by value: UnsafeRawBufferPointer) -> Bool {
-        let scheme = value.drop(while: ByteClass.isBlank).prefix(while: ByteClass.isToken)
+        let scheme = value.drop(while: ByteClass.isSpaceOrTab).prefix(while: ByteClass.isToken)
         let name = UnsafeRawBufferPointer(rebasing: scheme)
         return ASCII.equals(name, "ntlm") || ASCII.equals(name, "negotiate")
     }

@@ -4,7 +4,7 @@
 /// rejects other spellings.
 package enum DotSegments {
     /// Whether the path contains `.` or `..` segments that can be resolved.
-    package static func occur(in path: UnsafeRawBufferPointer) -> Bool {
+    package static func arePresent(in path: UnsafeRawBufferPointer) -> Bool {
         var start = 0
         while start < path.count {
             guard path[start] == Octet.slash else {

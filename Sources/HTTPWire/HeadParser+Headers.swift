@@ -16,21 +16,21 @@ extension HeadParser {
         let headers = results.pointee.headers
         let base = scanner.base
         var count = 0
-        while try !scanner.consumeSectionEnd() {
+        while try !scanner.consumeEndOfHeaders() {
             var header = try scanner.parseHeaderLine()
             guard count < limit else { throw .failed(.tooManyHeaders) }
-            header.known = .named(base, at: header.name.offset, length: header.name.count, end: scanner.end)
-            switch header.known {
+            header.knownHeader = .named(base, at: header.name.offset, length: header.name.count, end: scanner.end)
+            switch header.knownHeader {
             case .contentLength: try summary.parseContentLength(base, header.value)
             case .transferEncoding: try summary.parseTransferEncoding(base, header.value)
             case .connection: try summary.parseConnection(base, header.value, options: connectionOptions)
             case .upgrade: summary.hasUpgradeHeader = true
             case .date: summary.hasDate = true
             case .cdnLoop: summary.hasCDNLoop = true
-            case .maxForwards: summary.maxForwardsIndex = count
+            case .maxForwards: summary.maxForwardsHeaderIndex = count
             case .host where isRequest:
-                if summary.hostIndex >= 0 { throw .failed(.duplicateHost) }
-                summary.hostIndex = count
+                if summary.hostHeaderIndex >= 0 { throw .failed(.duplicateHost) }
+                summary.hostHeaderIndex = count
             case .expect where isRequest:
                 let value = UnsafeRawBufferPointer(start: base + header.value.offset, count: header.value.count)
                 if ASCII.equals(value, "100-continue") { summary.expectsContinue = true }
@@ -47,7 +47,7 @@ extension HeadParser {
 
     /// Converts a scanner interruption to a parse result.
     @inline(__always)
-    func outcome(of stop: HeadParseInterruption, available: Int, limits: HeadLimits) -> HeadParseResult {
+    func parseResult(of stop: HeadParseInterruption, available: Int, limits: HeadLimits) -> HeadParseResult {
         switch stop {
         case .failed(let error): .failed(error)
         // Scanning stops at the size limit, so a head that is still incomplete there is too large.

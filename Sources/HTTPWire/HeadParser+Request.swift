@@ -6,7 +6,7 @@ extension HeadParser {
     /// valid only after `.complete`.
     package func parseRequest(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
-        reserve(limits.headerCount)
+        reserveHeaderCapacity(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
         do throws(HeadParseInterruption) {
             var head = RequestHead()
@@ -25,7 +25,7 @@ extension HeadParser {
             results.pointee.firstHeaderOffset = firstHeader
             return .complete(length: scanner.position)
         } catch {
-            let outcome = outcome(of: error, available: bytes.count, limits: limits)
+            let outcome = parseResult(of: error, available: bytes.count, limits: limits)
             let isTargetTooLong = outcome == .failed(.headTooLarge) && endsInTarget(bytes.prefix(limits.headerSize))
             return isTargetTooLong ? .failed(.targetTooLong) : outcome
         }
@@ -64,15 +64,15 @@ extension HeadParser {
     private func resolveHost(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
         throws(HeadParseInterruption)
     {
-        guard summary.hostIndex >= 0 else {
+        guard summary.hostHeaderIndex >= 0 else {
             if head.minorVersion != 0 { throw .failed(.missingHost) }
             return
         }
-        let value = results.pointee.headers[summary.hostIndex].value
+        let value = results.pointee.headers[summary.hostHeaderIndex].value
         let hostEnd = HostAndPort.hostEnd(base, from: value.offset, to: value.end)
         guard hostEnd >= 0 else { throw .failed(.malformedHost) }
-        head.hostHeaderIndex = summary.hostIndex
-        if head.form != .absolute {
+        head.hostHeaderIndex = summary.hostHeaderIndex
+        if head.targetForm != .absolute {
             head.authority = value
             head.host = ByteRange(from: value.offset, to: hostEnd)
         }
@@ -83,7 +83,9 @@ extension HeadParser {
     private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
-        guard summary.endsChunked, summary.chunkedCodingCount == 1 else { throw .failed(.malformedTransferEncoding) }
+        guard summary.lastCodingIsChunked, summary.chunkedCodingCount == 1 else {
+            throw .failed(.malformedTransferEncoding)
+        }
         guard summary.transferCodingCount == 1 else { throw .failed(.transferCodingUnsupported) }
     }
 }

@@ -12,7 +12,7 @@ extension HeadParser {
         requestMethod: Method
     ) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
-        reserve(limits.headerCount)
+        reserveHeaderCapacity(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
         do throws(HeadParseInterruption) {
             var head = ResponseHead()
@@ -29,7 +29,7 @@ extension HeadParser {
             results.pointee.firstHeaderOffset = firstHeader
             return .complete(length: scanner.position)
         } catch {
-            return outcome(of: error, available: bytes.count, limits: limits)
+            return parseResult(of: error, available: bytes.count, limits: limits)
         }
     }
 
@@ -55,7 +55,7 @@ extension HeadParser {
         if base[octet: scanner.position] == Octet.space {
             scanner.position &+= 1
             let start = scanner.position
-            try scanner.skipText()
+            try scanner.skipToControlCharacter()
             head.reason = ByteRange(from: start, to: scanner.position)
         }
         try scanner.consumeCRLF(orElse: .malformedStatusLine)
@@ -90,7 +90,7 @@ extension HeadParser {
     private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
-        guard summary.endsChunked, summary.chunkedCodingCount == 1, summary.transferCodingCount == 1 else {
+        guard summary.lastCodingIsChunked, summary.chunkedCodingCount == 1, summary.transferCodingCount == 1 else {
             throw .failed(.malformedTransferEncoding)
         }
     }

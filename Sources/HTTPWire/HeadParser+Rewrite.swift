@@ -24,7 +24,8 @@ extension HeadParser {
         let needsSlowPath = results.pointee.summary.connectionOptionCount > 0 || changes != nil
         var runStart = start
         for index in 0..<results.pointee.headerCount {
-            guard dropped.contains(headers[index].known) || (needsSlowPath && isDropped(index, base, changes)) else {
+            guard dropped.contains(headers[index].knownHeader) || (needsSlowPath && isDropped(index, base, changes))
+            else {
                 continue
             }
             let line = headers[index].line
@@ -39,7 +40,7 @@ extension HeadParser {
     @inline(never)
     private func isDropped(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeaderEdits?) -> Bool {
         if isNamedByConnection(index, base) { return true }
-        return changes?.drops(results.pointee.headers[index], of: base) ?? false
+        return changes?.dropsHeader(results.pointee.headers[index], of: base) ?? false
     }
 
     /// The header names listed in the last parsed head's Connection headers.
@@ -56,7 +57,7 @@ extension HeadParser {
     @inline(never)
     func isNamedByConnection(_ index: Int, _ base: UnsafeRawPointer) -> Bool {
         let header = results.pointee.headers[index]
-        switch header.known {
+        switch header.knownHeader {
         case .host, .contentLength, .transferEncoding, .expect, .cdnLoop: return false
         case let known where KnownHeaderSet.forwardingHeaders.contains(known): return false
         default: break

@@ -64,7 +64,7 @@ extension RequestRewrite {
         self.dropsTraceState ? KnownHeaderSet(.traceParent, .traceState) : KnownHeaderSet(.traceParent)
     }
 
-    fileprivate func writeTrace(to writer: inout ByteWriter) {
+    fileprivate func writeTraceParent(to writer: inout ByteWriter) {
         writer.write("traceparent: ")
         writer.write(self.traceParent)
         writer.write("\r\n")
@@ -80,7 +80,7 @@ extension HeadParser {
         return headLength + edited + 2 * results.pointee.request.authority.count + 2 * rewrite.clientAddress.count
             + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.via.count
             + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopToken?.length ?? 0) + 480
-            + (rewrite.changes?.maxGrowth ?? 0)
+            + (rewrite.changes?.maxAddedBytes ?? 0)
     }
 
     /// Serializes the last parsed request as HTTP/1.1 for a backend and returns its length.
@@ -106,7 +106,7 @@ extension HeadParser {
         if editsCookies { dropped.insert(.cookie) }
         let changes = rewrite.changes
         let overridesHost = changes?.host.isEmpty == false
-        let replacesHost = head.form == .absolute || !head.hasHost || overridesHost
+        let replacesHost = head.targetForm == .absolute || !head.hasHost || overridesHost
         if replacesHost { dropped.insert(.host) }
         if !summary.contentLengthIsCanonical { dropped.insert(.contentLength) }
         // An HTTP/1.0 client cannot receive 100 Continue (RFC 9110, section 10.1.1), so do not request it.
@@ -119,7 +119,7 @@ extension HeadParser {
             writer.write("Host: ")
             if overridesHost {
                 changes?.host.withUnsafeBytes { writer.write($0) }
-            } else if head.form == .absolute {
+            } else if head.targetForm == .absolute {
                 writer.write(head.authority, of: base)
             } else {
                 writer.write(rewrite.fallbackHost)
@@ -150,7 +150,7 @@ extension HeadParser {
             writeForwarded(&writer, base, head, rewrite)
         }
         if without?.contains(.cdnLoop) != true { rewrite.loopToken?.write(to: &writer) }
-        if isTraced, without?.contains(.traceParent) != true { rewrite.writeTrace(to: &writer) }
+        if isTraced, without?.contains(.traceParent) != true { rewrite.writeTraceParent(to: &writer) }
         if !rewrite.via.isEmpty, without?.contains(.via) != true {
             writer.write("Via: ")
             writer.write(rewrite.via)
@@ -172,7 +172,7 @@ extension HeadParser {
         isCopied: Bool
     ) -> Int {
         let firstHeader = results.pointee.firstHeaderOffset
-        if let changes, changes.path != nil || changes.query != nil, head.form != .asterisk {
+        if let changes, changes.path != nil || changes.query != nil, head.targetForm != .asterisk {
             writeRequestLine(&writer, base, head, changes)
             return firstHeader
         }
@@ -226,7 +226,7 @@ extension HeadParser {
     ) {
         if !dropped.contains(.xForwardedFor) {
             writer.write("X-Forwarded-For: ")
-            let hasValues = writeValues(of: .xForwardedFor, &writer, base, rewrite)
+            let hasValues = writeTrustedHeaderValues(of: .xForwardedFor, &writer, base, rewrite)
             // A proxy may report its client only in Forwarded or X-Real-IP.
             if !hasValues, !rewrite.clientAddress.elementsEqual(rewrite.peerAddress) {
                 writer.write(rewrite.clientAddress)
@@ -239,7 +239,7 @@ extension HeadParser {
             writeForwarded(&writer, base, rewrite)
         }
         func isMissing(_ header: KnownHeader) -> Bool {
-            !dropped.contains(header) && !(rewrite.client.trusts(header) && has(header))
+            !dropped.contains(header) && !(rewrite.client.trusts(header) && hasHeader(header))
         }
         if isMissing(.xForwardedProto) {
             writer.write(rewrite.client.isSecure ? "X-Forwarded-Proto: https\r\n" : "X-Forwarded-Proto: http\r\n")
@@ -252,7 +252,7 @@ extension HeadParser {
         }
         if isMissing(.xForwardedPort) {
             writer.write("X-Forwarded-Port: ")
-            writePort(&writer, base, head, rewrite.client)
+            writeForwardedPort(&writer, base, head, rewrite.client)
             writer.write("\r\n")
         }
         if isMissing(.xRealIP) {
@@ -260,7 +260,7 @@ extension HeadParser {
             writer.write(rewrite.clientAddress)
             writer.write("\r\n")
         }
-        if !dropped.contains(.xForwardedPrefix) { writePrefix(&writer, base, rewrite) }
+        if !dropped.contains(.xForwardedPrefix) { writeForwardedPrefix(&writer, base, rewrite) }
         if !rewrite.clientCertificate.isEmpty, !dropped.contains(.xForwardedClientCert) {
             writer.write("X-Forwarded-Client-Cert: ")
             writer.write(rewrite.clientCertificate)
@@ -284,7 +284,7 @@ extension HeadParser {
             writer.write(head.authority, of: base)
         }
         writer.write("\r\nX-Forwarded-Port: ")
-        writePort(&writer, base, head, rewrite.client)
+        writeForwardedPort(&writer, base, head, rewrite.client)
         writer.write("\r\nX-Real-IP: ")
         writer.write(rewrite.clientAddress)
         if !rewrite.clientCertificate.isEmpty {
@@ -296,7 +296,7 @@ extension HeadParser {
 
     /// Writes the requested port: from a trusted proxy, else from Host, else the scheme's default.
     @inline(__always)
-    private func writePort(
+    private func writeForwardedPort(
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
@@ -308,7 +308,7 @@ extension HeadParser {
         } else if head.port.count > 0 {
             writer.write(head.port, of: base)
         } else {
-            writer.write(client.schemePort)
+            writer.write(client.defaultPortForScheme)
         }
     }
 }

@@ -93,12 +93,12 @@ package final class HeadParser {
 
     /// Grows the header table to at least `capacity` entries.
     @inline(__always)
-    func reserve(_ capacity: Int) {
-        if capacity > results.pointee.headerCapacity { grow(capacity) }
+    func reserveHeaderCapacity(_ capacity: Int) {
+        if capacity > results.pointee.headerCapacity { growHeaderTable(capacity) }
     }
 
     @inline(never)
-    private func grow(_ capacity: Int) {
+    private func growHeaderTable(_ capacity: Int) {
         results.pointee.headers.deallocate()
         results.pointee.headers = .allocate(capacity: capacity)
         results.pointee.headerCapacity = capacity

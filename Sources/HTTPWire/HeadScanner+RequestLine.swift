@@ -89,7 +89,7 @@ extension HeadScanner {
         if head.method == .connect { return }
         let start = head.target.offset
         if base[octet: start] == Octet.asterisk, head.target.length == 1, head.method == .options {
-            head.form = .asterisk
+            head.targetForm = .asterisk
             return
         }
         let authorityStart = start + schemeLength(at: start, to: head.path.end)
@@ -97,7 +97,7 @@ extension HeadScanner {
         while authorityEnd < head.path.end, base[octet: authorityEnd] != Octet.slash { authorityEnd += 1 }
         let hostEnd = HostAndPort.hostEnd(base, from: authorityStart, to: authorityEnd)
         guard authorityStart > start, hostEnd > authorityStart else { throw .failed(.malformedTarget) }
-        head.form = .absolute
+        head.targetForm = .absolute
         head.authority = ByteRange(from: authorityStart, to: authorityEnd)
         head.host = ByteRange(from: authorityStart, to: hostEnd)
         head.path = ByteRange(from: authorityEnd, to: head.path.end)

@@ -29,10 +29,10 @@ struct HeadScanner {
 
     /// Skips visible characters, spaces and tabs up to the next control character.
     @inline(__always)
-    mutating func skipText() throws(HeadParseInterruption) {
-        position = base.firstControl(from: position, to: end)
+    mutating func skipToControlCharacter() throws(HeadParseInterruption) {
+        position = base.firstControlIndex(from: position, to: end)
         while position < end, base[octet: position] == Octet.tab {
-            position = base.firstControl(from: position &+ 1, to: end)
+            position = base.firstControlIndex(from: position &+ 1, to: end)
         }
         guard position < end else { throw .incomplete }
     }
@@ -41,7 +41,7 @@ struct HeadScanner {
     ///
     /// Returns false if it is not next.
     @inline(__always)
-    mutating func consumeSectionEnd() throws(HeadParseInterruption) -> Bool {
+    mutating func consumeEndOfHeaders() throws(HeadParseInterruption) -> Bool {
         guard position < end else { throw .incomplete }
         guard base[octet: position] == Octet.carriageReturn else { return false }
         try consumeCRLF(orElse: .bareCarriageReturn)
@@ -57,36 +57,36 @@ struct HeadScanner {
         position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
         let nameEnd = position
-        guard base[octet: nameEnd] == Octet.colon, nameEnd > start else { throw .failed(nameError(start)) }
+        guard base[octet: nameEnd] == Octet.colon, nameEnd > start else { throw .failed(headerNameError(start)) }
         position &+= 1
-        while position < end, ByteClass.isBlank(base[octet: position]) { position &+= 1 }
+        while position < end, ByteClass.isSpaceOrTab(base[octet: position]) { position &+= 1 }
         let valueStart = position
-        try skipText()
+        try skipToControlCharacter()
         var valueEnd = position
-        while valueEnd > valueStart, ByteClass.isBlank(base[octet: valueEnd &- 1]) { valueEnd &-= 1 }
+        while valueEnd > valueStart, ByteClass.isSpaceOrTab(base[octet: valueEnd &- 1]) { valueEnd &-= 1 }
         try consumeCRLF(orElse: .malformedHeaderValue)
         return HeaderField(
             name: ByteRange(from: start, to: nameEnd),
             value: ByteRange(from: valueStart, to: valueEnd),
             line: ByteRange(from: start, to: position),
-            known: .other
+            knownHeader: .other
         )
     }
 
     /// Classifies the error in a header name that ends at the current position.
     @inline(never)
-    private func nameError(_ start: Int) -> HeadParseError {
+    private func headerNameError(_ start: Int) -> HeadParseError {
         let byte = base[octet: position]
         if byte == Octet.lineFeed { return .bareLineFeed }
-        if ByteClass.isBlank(byte) { return position == start ? .foldedLine : .spaceBeforeColon }
+        if ByteClass.isSpaceOrTab(byte) { return position == start ? .foldedLine : .spaceBeforeColon }
         return .malformedHeaderName
     }
 
     /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.
     @inline(__always)
     mutating func parseVersion(orElse error: HeadParseError) throws(HeadParseInterruption) -> UInt8 {
-        guard position &+ 8 <= end else { throw partialVersion(orElse: error) }
-        let word = base.word(at: position)
+        guard position &+ 8 <= end else { throw classifyTruncatedVersion(orElse: error) }
+        let word = base.loadWord(at: position)
         let minor = base[octet: position &+ 7]
         if word & 0x00FF_FFFF_FFFF_FFFF != asciiWord("HTTP/1.\0") || !ByteClass.isDigit(minor) {
             throw .failed(versionError(word, minor, orElse: error))
@@ -105,7 +105,7 @@ struct HeadScanner {
 
     /// Classifies an HTTP version of fewer than eight bytes: incomplete if it is a valid prefix, otherwise an error.
     @inline(never)
-    private func partialVersion(orElse error: HeadParseError) -> HeadParseInterruption {
+    private func classifyTruncatedVersion(orElse error: HeadParseError) -> HeadParseInterruption {
         let template: StaticString = "HTTP/1.1"
         for index in 0..<(end - position) {
             let byte = base[octet: position + index]

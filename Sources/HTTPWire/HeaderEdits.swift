@@ -6,7 +6,7 @@ package final class HeaderEdits: Sendable {
     private let droppedNames: [[UInt8]]
     private let nameLengthFilter: NameLengthFilter
     /// Whether to remove all headers except framing headers.
-    private let dropsAll: Bool
+    private let dropsAllHeaders: Bool
     /// The removed headers that the parser recognizes as a ``KnownHeader``.
     let droppedKnownHeaders: KnownHeaderSet
     /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
@@ -36,9 +36,9 @@ package final class HeaderEdits: Sendable {
             if header != .other { known.insert(header) }
         }
         self.nameLengthFilter = NameLengthFilter(self.droppedNames)
-        self.dropsAll = self.droppedNames.contains([UInt8(ascii: "*")])
+        self.dropsAllHeaders = self.droppedNames.contains([UInt8(ascii: "*")])
         // Cookie is rewritten separately when the proxy uses a cookie of its own.
-        if self.dropsAll { known.insert(.cookie) }
+        if self.dropsAllHeaders { known.insert(.cookie) }
         self.droppedKnownHeaders = known
         let names = droppedNames + lines.map(\.name)
         self.modifiesHSTS =
@@ -51,7 +51,7 @@ package final class HeaderEdits: Sendable {
     package init(_ changes: HeaderEdits, lines: [UInt8]) {
         self.droppedNames = changes.droppedNames
         self.nameLengthFilter = changes.nameLengthFilter
-        self.dropsAll = changes.dropsAll
+        self.dropsAllHeaders = changes.dropsAllHeaders
         self.droppedKnownHeaders = changes.droppedKnownHeaders
         self.modifiesHSTS = changes.modifiesHSTS
         self.modifiesDate = changes.modifiesDate
@@ -62,7 +62,7 @@ package final class HeaderEdits: Sendable {
     fileprivate init(_ first: HeaderEdits, _ second: HeaderEdits) {
         self.droppedNames = first.droppedNames + second.droppedNames
         self.nameLengthFilter = NameLengthFilter(self.droppedNames)
-        self.dropsAll = first.dropsAll || second.dropsAll
+        self.dropsAllHeaders = first.dropsAllHeaders || second.dropsAllHeaders
         self.droppedKnownHeaders = first.droppedKnownHeaders.union(second.droppedKnownHeaders)
         self.modifiesHSTS = first.modifiesHSTS || second.modifiesHSTS
         self.modifiesDate = first.modifiesDate || second.modifiesDate
@@ -85,9 +85,9 @@ package final class HeaderEdits: Sendable {
     }
 
     /// Whether these edits remove the given header from the message.
-    func drops(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
+    func dropsHeader(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
         let name = header.name
-        if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.known) }
+        if self.dropsAllHeaders { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.knownHeader) }
         guard self.nameLengthFilter.mayContain(name.count) else { return false }
         let text = UnsafeRawBufferPointer(start: base + name.offset, count: name.count)
         for wanted in self.droppedNames where wanted.count == text.count {
@@ -97,11 +97,11 @@ package final class HeaderEdits: Sendable {
     }
 
     /// Whether the edits both remove and add the named header (case-insensitive).
-    func replaces(_ name: String) -> Bool {
+    func replacesHeader(_ name: String) -> Bool {
         let name = Array(name.lowercased().utf8)
         guard self.droppedNames.contains(name) else { return false }
         return self.lines.split(separator: Octet.lineFeed).contains { line in
-            line.prefix { $0 != Octet.colon }.elementsEqual(name) { ASCII.lowered($0) == $1 }
+            line.prefix { $0 != Octet.colon }.elementsEqual(name) { ASCII.lowercased($0) == $1 }
         }
     }
 }
@@ -110,12 +110,12 @@ package final class HeaderEdits: Sendable {
 package struct PathRewrite: Sendable {
     private let replacement: [UInt8]
     /// The number of bytes of the normalized path to replace; nil for the whole path.
-    private let matched: Int?
+    private let matchedPrefixLength: Int?
 
     /// Replaces the whole path with `path`, which begins with `/`.
     package init(whole path: String) {
         self.replacement = Array(path.utf8)
-        self.matched = nil
+        self.matchedPrefixLength = nil
     }
 
     /// Replaces one prefix with another.
@@ -123,21 +123,21 @@ package struct PathRewrite: Sendable {
     /// Both begin with `/` and, except for `/` itself, have no trailing slash.
     package init(prefix: String, replacing matched: String) {
         self.replacement = prefix == "/" ? [] : Array(prefix.utf8)
-        self.matched = RequestPath.normalizedPrefix(matched).count
+        self.matchedPrefixLength = RequestPath.normalizedPrefix(matched).count
     }
 
     /// The new prefix without a trailing slash; nil if the whole path is replaced.
-    var prefix: [UInt8]? { self.matched == nil ? nil : self.replacement }
+    var prefix: [UInt8]? { self.matchedPrefixLength == nil ? nil : self.replacement }
 
     /// The maximum number of bytes added to a path.
-    var maxGrowth: Int { self.replacement.count + 1 }
+    var maxAddedBytes: Int { self.replacement.count + 1 }
 
     /// Calls `write` with each slice of the new path, in order.
     ///
     /// An empty `path` is treated as `/`.
     package func forEachSlice(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         self.replacement.withUnsafeBytes { if !$0.isEmpty { write($0) } }
-        guard let matched = self.matched else { return }
+        guard let matched = self.matchedPrefixLength else { return }
         // The raw prefix may contain percent-encoding or repeated slashes.
         var reader = RequestPath(path)
         for _ in 0..<matched { _ = reader.next() }
@@ -164,7 +164,7 @@ package final class RequestChanges: Sendable {
     /// The path rewrite, if any.
     let path: PathRewrite?
     /// The stripped path prefix, for X-Forwarded-Prefix; may be empty.
-    let prefix: [UInt8]
+    let strippedPrefix: [UInt8]
     /// The new query.
     ///
     /// Empty removes the query and nil keeps the client's.
@@ -177,13 +177,13 @@ package final class RequestChanges: Sendable {
         headers: HeaderEdits?,
         host: String?,
         path: PathRewrite?,
-        prefix: String = "",
+        strippedPrefix: String = "",
         query: [UInt8]? = nil
     ) {
         self.headers = headers
         self.host = host.map { Array($0.utf8) } ?? []
         self.path = path
-        self.prefix = Array(prefix.utf8)
+        self.strippedPrefix = Array(strippedPrefix.utf8)
         self.query = query
     }
 
@@ -192,12 +192,12 @@ package final class RequestChanges: Sendable {
         self.headers = changes?.headers.map { HeaderEdits($0, headers) } ?? headers
         self.host = changes?.host ?? []
         self.path = changes?.path
-        self.prefix = changes?.prefix ?? []
+        self.strippedPrefix = changes?.strippedPrefix ?? []
         self.query = changes?.query
     }
 
     /// Whether the named header (case-insensitive) is replaced.
-    package func replaces(_ name: String) -> Bool { self.headers?.replaces(name) == true }
+    package func replacesHeader(_ name: String) -> Bool { self.headers?.replacesHeader(name) == true }
 
     /// Applies the path rewrite to get a static file path.
     ///
@@ -211,8 +211,8 @@ package final class RequestChanges: Sendable {
     }
 
     /// The maximum number of bytes added to a head.
-    var maxGrowth: Int {
-        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.maxGrowth ?? 0) + self.prefix.count
+    var maxAddedBytes: Int {
+        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.maxAddedBytes ?? 0) + self.strippedPrefix.count
             + (self.query?.count ?? 0) + 16
     }
 }

@@ -34,7 +34,7 @@ package struct HeaderNameSet: Sendable {
     }
 
     static func normalized(_ byte: UInt8) -> UInt8 {
-        byte == UInt8(ascii: "_") || byte == UInt8(ascii: ".") ? UInt8(ascii: "-") : ASCII.lowered(byte)
+        byte == UInt8(ascii: "_") || byte == UInt8(ascii: ".") ? UInt8(ascii: "-") : ASCII.lowercased(byte)
     }
 }
 
@@ -46,11 +46,11 @@ struct NameLengthFilter: Sendable {
     private var bits: UInt64 = 0
 
     init(_ names: [[UInt8]] = []) {
-        for name in names where !name.isEmpty { self.bits |= Self.bit(name.count) }
+        for name in names where !name.isEmpty { self.bits |= Self.bitForLength(name.count) }
     }
 
     /// Returns false if no name has this length.
-    func mayContain(_ count: Int) -> Bool { self.bits & Self.bit(count) != 0 }
+    func mayContain(_ count: Int) -> Bool { self.bits & Self.bitForLength(count) != 0 }
 
-    private static func bit(_ length: Int) -> UInt64 { 1 &<< UInt64(truncatingIfNeeded: min(length, 63)) }
+    private static func bitForLength(_ length: Int) -> UInt64 { 1 &<< UInt64(truncatingIfNeeded: min(length, 63)) }
 }

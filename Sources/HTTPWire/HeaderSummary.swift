@@ -17,19 +17,19 @@ struct HeaderSummary {
     /// The number of `chunked` codings.
     var chunkedCodingCount = 0
     /// Whether the last coding is `chunked`.
-    var endsChunked = false
+    var lastCodingIsChunked = false
     var hasConnectionClose = false
     var hasConnectionKeepAlive = false
     var hasConnectionUpgrade = false
     /// The number of header names listed in Connection.
     var connectionOptionCount = 0
-    var hostIndex = -1
+    var hostHeaderIndex = -1
     var hasUpgradeHeader = false
     var expectsContinue = false
     var usesConnectionAuth = false
     var hasDate = false
     var hasCDNLoop = false
-    var maxForwardsIndex = -1
+    var maxForwardsHeaderIndex = -1
 
     /// Parses Content-Length: `1*DIGIT`, or a list of identical numbers (RFC 9112, section 6.3).
     @inline(__always)
@@ -70,9 +70,9 @@ struct HeaderSummary {
             while offset < end, ByteClass.isToken(base[octet: offset]) { offset &+= 1 }
             guard offset > start else { throw .failed(.malformedTransferEncoding) }
             let coding = UnsafeRawBufferPointer(start: base + start, count: offset &- start)
-            endsChunked = ASCII.equals(coding, "chunked")
+            lastCodingIsChunked = ASCII.equals(coding, "chunked")
             transferCodingCount &+= 1
-            if endsChunked { chunkedCodingCount &+= 1 }
+            if lastCodingIsChunked { chunkedCodingCount &+= 1 }
             if offset == end { return }
             guard skipComma(base, &offset, end) else { throw .failed(.malformedTransferEncoding) }
         }
@@ -116,10 +116,10 @@ struct HeaderSummary {
     /// Returns false if there is no comma.
     @inline(__always)
     private func skipComma(_ base: UnsafeRawPointer, _ offset: inout Int, _ end: Int) -> Bool {
-        while offset < end, ByteClass.isBlank(base[octet: offset]) { offset &+= 1 }
+        while offset < end, ByteClass.isSpaceOrTab(base[octet: offset]) { offset &+= 1 }
         guard offset < end, base[octet: offset] == Octet.comma else { return false }
         offset &+= 1
-        while offset < end, ByteClass.isBlank(base[octet: offset]) { offset &+= 1 }
+        while offset < end, ByteClass.isSpaceOrTab(base[octet: offset]) { offset &+= 1 }
         return true
     }
 }

@@ -10,10 +10,10 @@ package enum HeaderSyntax {
     /// Whether a value has no control characters but tabs, and no whitespace around it.
     package static func isValidValue(_ value: UnsafeRawBufferPointer) -> Bool {
         guard let base = value.baseAddress, let first = value.first, let last = value.last else { return true }
-        guard !ByteClass.isBlank(first), !ByteClass.isBlank(last) else { return false }
-        var position = base.firstControl(from: 0, to: value.count)
+        guard !ByteClass.isSpaceOrTab(first), !ByteClass.isSpaceOrTab(last) else { return false }
+        var position = base.firstControlIndex(from: 0, to: value.count)
         while position < value.count, base[octet: position] == Octet.tab {
-            position = base.firstControl(from: position &+ 1, to: value.count)
+            position = base.firstControlIndex(from: position &+ 1, to: value.count)
         }
         return position == value.count
     }
@@ -26,9 +26,9 @@ package enum HeaderSyntax {
     /// The offset of the first `control` byte at or after `start`, or `text.count`.
     static func firstIndex(_ control: UInt8, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
         guard let base = text.baseAddress else { return text.count }
-        var position = base.firstControl(from: start, to: text.count)
+        var position = base.firstControlIndex(from: start, to: text.count)
         while position < text.count, base[octet: position] != control {
-            position = base.firstControl(from: position &+ 1, to: text.count)
+            position = base.firstControlIndex(from: position &+ 1, to: text.count)
         }
         return position
     }
@@ -56,7 +56,7 @@ extension String {
     /// Creates a lowercase header name, as HTTP/2 requires.
     package init(lowercase name: UnsafeRawBufferPointer) {
         self.init(unsafeUninitializedCapacity: name.count) { buffer in
-            for index in 0..<name.count { buffer[index] = ASCII.lowered(name[index]) }
+            for index in 0..<name.count { buffer[index] = ASCII.lowercased(name[index]) }
             return name.count
         }
     }

@@ -19,7 +19,7 @@ enum HostAndPort {
     private static func hostEndSlowPath(_ base: UnsafeRawPointer, from start: Int, at stop: Int, to end: Int) -> Int {
         var offset = stop
         if base[octet: offset] == Octet.openBracket, offset == start {
-            offset = literalEnd(base, from: start, to: end)
+            offset = ipLiteralEnd(base, from: start, to: end)
             guard offset > 0 else { return -1 }
         } else {
             while offset < end, base[octet: offset] != Octet.colon {
@@ -38,14 +38,14 @@ enum HostAndPort {
     }
 
     /// The offset after the `]` of an address literal (RFC 3986: `"[" ( IPv6address / IPvFuture ) "]"`), or -1.
-    private static func literalEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) -> Int {
+    private static func ipLiteralEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) -> Int {
         var offset = start + 1
         while offset < end, base[octet: offset] != Octet.closeBracket { offset += 1 }
         guard offset < end, offset > start + 1 else { return -1 }
         let isFuture = base[octet: start + 1] | 0x20 == 0x76
         let isValid =
             isFuture
-            ? isFutureAddress(base, from: start + 2, to: offset)
+            ? isIPvFutureAddress(base, from: start + 2, to: offset)
             : self.isIPv6Address(UnsafeRawBufferPointer(start: base + start + 1, count: offset - start - 1))
         return isValid ? offset + 1 : -1
     }
@@ -55,7 +55,7 @@ enum HostAndPort {
     }
 
     /// Whether the bytes after `v` spell `1*HEXDIG "." 1*( unreserved / sub-delims / ":" )`.
-    private static func isFutureAddress(_ base: UnsafeRawPointer, from start: Int, to end: Int) -> Bool {
+    private static func isIPvFutureAddress(_ base: UnsafeRawPointer, from start: Int, to end: Int) -> Bool {
         var offset = start
         while offset < end, ByteClass.isHexDigit(base[octet: offset]) { offset += 1 }
         guard offset > start, offset + 1 < end, base[octet: offset] == Octet.dot else { return false }

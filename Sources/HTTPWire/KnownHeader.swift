@@ -54,16 +54,16 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
         if length <= 8 {
-            let word = base.word(at: start, length: length, end: end)
-            return matchShort(word | fold, length: length)
+            let word = base.loadWord(at: start, length: length, end: end)
+            return matchShortName(word | fold, length: length)
         }
-        let first = base.word(at: start) | fold
+        let first = base.loadWord(at: start) | fold
         if length <= 17 {
-            let last = base.word(at: start &+ length &- 8) | fold
-            let known = matchMedium(first, last, ninth: base[octet: start &+ 8] | 0x20, length: length)
+            let last = base.loadWord(at: start &+ length &- 8) | fold
+            let known = matchMediumName(first, last, ninth: base[octet: start &+ 8] | 0x20, length: length)
             if known != .other || length < 13 { return known }
         } else if length == 23 || length == 25 {
-            let known = matchLong(base, at: start, length: length)
+            let known = matchLongName(base, at: start, length: length)
             if known != .other { return known }
         }
         // Lowercasing by setting bit 0x20 turns an underscore into 0x7F.
@@ -75,7 +75,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     /// Classifies an otherwise unknown name of 13 or more bytes that begins with `X-Forwar`.
     @inline(never)
     private static func matchXForwarded(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
-        let word = base.word(at: start &+ 4) | 0x2020_2020_2020_2020
+        let word = base.loadWord(at: start &+ 4) | 0x2020_2020_2020_2020
         guard word == asciiWord("rwarded-") || word == asciiWord("rwarded\u{7F}") || word == asciiWord("rwarded.")
         else { return .other }
         let name = UnsafeRawBufferPointer(start: base + start, count: length)
@@ -85,12 +85,12 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of 23 or 25 bytes, comparing every eight-byte word.
     @inline(never)
-    private static func matchLong(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
+    private static func matchLongName(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
-        let first = base.word(at: start) | fold
-        let second = base.word(at: start &+ 8) | fold
-        let third = base.word(at: start &+ 16 &- (length == 23 ? 1 : 0)) | fold
-        let last = base.word(at: start &+ length &- 8) | fold
+        let first = base.loadWord(at: start) | fold
+        let second = base.loadWord(at: start &+ 8) | fold
+        let third = base.loadWord(at: start &+ 16 &- (length == 23 ? 1 : 0)) | fold
+        let last = base.loadWord(at: start &+ length &- 8) | fold
         switch (length, first, second) {
         case (23, asciiWord("x-forwar"), asciiWord("ded-clie")):
             return third == asciiWord("ent-cert") ? .xForwardedClientCert : .other
@@ -102,7 +102,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of up to eight bytes, padded with spaces.
     @inline(__always)
-    private static func matchShort(_ word: UInt64, length: Int) -> KnownHeader {
+    private static func matchShortName(_ word: UInt64, length: Int) -> KnownHeader {
         switch length {
         case 2: word == asciiWord("te      ") ? .te : .other
         case 3: word == asciiWord("via     ") ? .via : .other
@@ -119,7 +119,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of 9 to 17 bytes by its first eight, last eight and ninth byte.
     @inline(__always)
-    private static func matchMedium(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownHeader {
+    private static func matchMediumName(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownHeader {
         switch (length, first) {
         case (9, asciiWord("forwarde")): last == asciiWord("orwarded") ? .forwarded : .other
         case (9, asciiWord("x-real-i")): ninth == 0x70 ? .xRealIP : .other
@@ -155,7 +155,7 @@ package struct HeaderField: Equatable, Sendable, BitwiseCopyable {
     package var value: ByteRange
     /// The whole line, its CRLF included.
     package var line: ByteRange
-    package var known: KnownHeader
+    package var knownHeader: KnownHeader
 }
 
 /// A bit set of known header names.

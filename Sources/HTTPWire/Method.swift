@@ -25,7 +25,7 @@ package enum Method: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     @inline(__always)
     static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> Method {
         guard length <= 7 else { return .other }
-        let word = base.word(at: start, length: length, end: end)
+        let word = base.loadWord(at: start, length: length, end: end)
         return switch length {
         case 3: word == asciiWord("GET\0\0\0\0\0") ? .get : word == asciiWord("PUT\0\0\0\0\0") ? .put : .other
         case 4: word == asciiWord("POST\0\0\0\0") ? .post : word == asciiWord("HEAD\0\0\0\0") ? .head : .other

@@ -25,7 +25,7 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     package var method = Method.other
     package var methodName = ByteRange.empty
     package var target = ByteRange.empty
-    package var form = RequestTargetForm.origin
+    package var targetForm = RequestTargetForm.origin
     /// The path without its query; empty for an absolute form without one, `*` for the asterisk form.
     package var path = ByteRange.empty
     /// The query, without the `?`.

@@ -10,7 +10,7 @@ package struct RequestPath {
     private let keepsParameters: Bool
     private var isAfterSlash = false
     /// Whether a removed parameter contains an encoded slash, which backends that ignore `;` would see.
-    private var parametersHideSlash = false
+    private var hasEncodedSlashInParameters = false
 
     /// Creates a reader at the start of a raw path.
     private init(_ raw: UnsafeRawBufferPointer, keepsParameters: Bool) {
@@ -55,7 +55,7 @@ package struct RequestPath {
         else { return nil }
         reader = Self(path)
         let count = reader.read(into: target)
-        return reader.parametersHideSlash ? nil : count
+        return reader.hasEncodedSlashInParameters ? nil : count
     }
 
     private mutating func read(into target: UnsafeMutableRawBufferPointer) -> Int {
@@ -71,7 +71,7 @@ package struct RequestPath {
     mutating func next() -> UInt8? {
         while self.position < self.raw.count {
             if self.raw[self.position] == Octet.semicolon, !self.keepsParameters {
-                self.skipParameters()
+                self.skipPathParameters()
                 continue
             }
             let byte = self.decodeNextByte()
@@ -83,9 +83,9 @@ package struct RequestPath {
         return nil
     }
 
-    private mutating func skipParameters() {
+    private mutating func skipPathParameters() {
         while self.position < self.raw.count, !Self.isSlash(self.raw[self.position]) {
-            if self.decodeNextByte() == Octet.slash { self.parametersHideSlash = true }
+            if self.decodeNextByte() == Octet.slash { self.hasEncodedSlashInParameters = true }
         }
     }
 
@@ -168,17 +168,17 @@ package struct RequestPath {
         var (normalized, ends): ([UInt8], [Int]) = ([], [])
         while let byte = reader.next() {
             normalized.append(byte)
-            ends.append(reader.currentRawEnd)
+            ends.append(reader.rawEndOffset)
         }
         return (normalized, ends)
     }
 
     /// The raw end offset of the last byte read, including any skipped bytes after it.
-    private var currentRawEnd: Int {
+    private var rawEndOffset: Int {
         var ahead = self
         guard self.isAfterSlash else {
             if self.position < self.raw.count, self.raw[self.position] == Octet.semicolon {
-                ahead.skipParameters()
+                ahead.skipPathParameters()
             }
             return ahead.position
         }

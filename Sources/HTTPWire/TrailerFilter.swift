@@ -5,7 +5,8 @@ enum TrailerFilter {
     /// Framing, routing, control, conditional, authentication, content and hop-by-hop headers are dropped, because they
     /// could mislead a receiver that merges trailers into the headers.
     static func mayBeForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
-        !isFraming(name) && !isControl(name) && !isCondition(name) && !isAuthentication(name) && !isForwarding(name)
+        !isFramingHeader(name) && !isControlHeader(name) && !isConditionalHeader(name) && !isAuthenticationHeader(name)
+            && !isForwardingHeader(name)
     }
 
     /// Whether the name is a hop-by-hop header, which no HTTP version allows as a trailer.
@@ -16,7 +17,7 @@ enum TrailerFilter {
         }
     }
 
-    private static func isFraming(_ name: UnsafeRawBufferPointer) -> Bool {
+    private static func isFramingHeader(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 2: ASCII.equals(name, "te")
         case 4: ASCII.equals(name, "host")
@@ -31,7 +32,7 @@ enum TrailerFilter {
         }
     }
 
-    private static func isControl(_ name: UnsafeRawBufferPointer) -> Bool {
+    private static func isControlHeader(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 3: ASCII.equals(name, "age")
         case 4: ASCII.equals(name, "date") || ASCII.equals(name, "vary")
@@ -45,7 +46,7 @@ enum TrailerFilter {
         }
     }
 
-    private static func isCondition(_ name: UnsafeRawBufferPointer) -> Bool {
+    private static func isConditionalHeader(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 5: ASCII.equals(name, "range")
         case 8: ASCII.equals(name, "if-match") || ASCII.equals(name, "if-range")
@@ -56,7 +57,7 @@ enum TrailerFilter {
         }
     }
 
-    private static func isAuthentication(_ name: UnsafeRawBufferPointer) -> Bool {
+    private static func isAuthenticationHeader(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 6: ASCII.equals(name, "cookie")
         case 10: ASCII.equals(name, "set-cookie")
@@ -68,7 +69,7 @@ enum TrailerFilter {
         }
     }
 
-    private static func isForwarding(_ name: UnsafeRawBufferPointer) -> Bool {
+    private static func isForwardingHeader(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 3: ASCII.equals(name, "via")
         case 9: ASCII.equals(name, "forwarded") || ASCII.equals(name, "x-real-ip")

@@ -7,7 +7,7 @@ package enum URLRedactor {
     /// A `code` is treated as an OAuth code (RFC 6749 section 4.1.2) if it has this length or comes with `state`.
     ///
     /// This spares values like `404` or a product code.
-    private static let minOauthCodeLength = 16
+    private static let minOAuthCodeLength = 16
 
     /// Calls `write` with each slice of the redacted URL or request target.
     package static func forEachSlice(of url: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
@@ -38,8 +38,8 @@ package enum URLRedactor {
         lazy var hasState = QueryParameterReader.contains(.state, in: text, from: start)
         while let (name, depth) = reader.nextName() {
             guard name.isSecret || name == .code else { continue }
-            let value = reader.value(depth: depth)
-            guard !value.isEmpty, name != .code || value.count >= self.minOauthCodeLength || hasState else { continue }
+            let value = reader.valueRange(depth: depth)
+            guard !value.isEmpty, name != .code || value.count >= self.minOAuthCodeLength || hasState else { continue }
             write(UnsafeRawBufferPointer(rebasing: text[written..<value.lowerBound]))
             write(UnsafeRawBufferPointer(self.placeholder))
             written = value.upperBound
@@ -84,7 +84,7 @@ private struct QueryParameterReader {
     }
 
     /// The range of the current value, given the encoding depth of its `=`.
-    func value(depth: Int) -> Range<Int> {
+    func valueRange(depth: Int) -> Range<Int> {
         var reader = self
         var end = self.position
         while let (byte, byteDepth) = reader.next() {
@@ -117,7 +117,7 @@ private struct QueryParameterReader {
 /// A parameter name reduced to its last 25 letters, so `Access-Token`, `access_token` and `accessToken` are equal.
 private struct QueryParameterName: Equatable {
     /// The letters of the parameter name, packed at five bits each.
-    private var letters: UInt128 = 0
+    private var packedLetters: UInt128 = 0
     private var count = 0
 
     init() {}
@@ -127,12 +127,12 @@ private struct QueryParameterName: Equatable {
     mutating func add(_ byte: UInt8) {
         let letter = byte | 0x20
         guard letter >= UInt8(ascii: "a"), letter <= UInt8(ascii: "z") else { return }
-        self.letters = self.letters << 5 | UInt128(letter & 0x1F)
+        self.packedLetters = self.packedLetters << 5 | UInt128(letter & 0x1F)
         self.count += 1
     }
 
     private func ends(with other: Self) -> Bool {
-        other.count <= self.count && self.letters & (1 << UInt128(5 * other.count) - 1) == other.letters
+        other.count <= self.count && self.packedLetters & (1 << UInt128(5 * other.count) - 1) == other.packedLetters
     }
 
     static let code = Self("code")

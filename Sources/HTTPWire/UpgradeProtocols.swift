@@ -17,9 +17,9 @@ package struct UpgradeProtocols: Sendable {
     package func protocolRequested(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> ByteRange? {
         let head = parser.request
         guard head.hasUpgrade, head.framing == .none || head.framing == .length(0) else { return nil }
-        for index in 0..<parser.headerCount where parser.header(index).known == .upgrade {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .upgrade {
             var rest = parser.header(index).value
-            while let member = rest.takeMember(of: bytes) {
+            while let member = rest.popFirstListItem(of: bytes) {
                 let name = member.slice(of: bytes)
                 guard names.contains(where: { $0.withUnsafeBytes { ASCII.equals(name, lowercase: $0) } }) else {
                     continue
@@ -36,9 +36,9 @@ extension HeadParser {
     package func upgrades(to name: UnsafeRawBufferPointer, in bytes: UnsafeRawBufferPointer) -> Bool {
         guard response.hasUpgrade else { return false }
         var count = 0
-        for index in 0..<headerCount where header(index).known == .upgrade {
+        for index in 0..<headerCount where header(index).knownHeader == .upgrade {
             var rest = header(index).value
-            while let member = rest.takeMember(of: bytes) {
+            while let member = rest.popFirstListItem(of: bytes) {
                 guard ASCII.equalsIgnoringCase(member.slice(of: bytes), name) else { return false }
                 count += 1
             }
@@ -49,13 +49,13 @@ extension HeadParser {
 
 extension ByteRange {
     /// Removes and returns the first non-empty member of a comma-separated list, if any.
-    fileprivate mutating func takeMember(of bytes: UnsafeRawBufferPointer) -> ByteRange? {
+    fileprivate mutating func popFirstListItem(of bytes: UnsafeRawBufferPointer) -> ByteRange? {
         var start = offset
-        while start < end, ByteClass.isBlank(bytes[start]) || bytes[start] == Octet.comma { start += 1 }
+        while start < end, ByteClass.isSpaceOrTab(bytes[start]) || bytes[start] == Octet.comma { start += 1 }
         var next = start
         while next < end, bytes[next] != Octet.comma { next += 1 }
         var last = next
-        while last > start, ByteClass.isBlank(bytes[last - 1]) { last -= 1 }
+        while last > start, ByteClass.isSpaceOrTab(bytes[last - 1]) { last -= 1 }
         self = ByteRange(from: next, to: end)
         return last > start ? ByteRange(from: start, to: last) : nil
     }

@@ -20,7 +20,7 @@ package enum BackendState: String, Sendable, Equatable, CaseIterable {
 /// The inputs that determine a backend's state.
 package struct BackendCondition: Sendable, Equatable {
     /// The active health check state, or nil if no check is configured.
-    package var check: CheckHistory.State?
+    package var healthCheckState: CheckHistory.State?
     /// Whether passive health checking has ejected the backend.
     package var isEjected: Bool
     package var isDraining: Bool
@@ -28,12 +28,12 @@ package struct BackendCondition: Sendable, Equatable {
     package var isUnresolved: Bool
 
     package init(
-        check: CheckHistory.State? = nil,
+        healthCheckState: CheckHistory.State? = nil,
         isEjected: Bool = false,
         isDraining: Bool = false,
         isUnresolved: Bool = false
     ) {
-        self.check = check
+        self.healthCheckState = healthCheckState
         self.isEjected = isEjected
         self.isDraining = isDraining
         self.isUnresolved = isUnresolved
@@ -48,7 +48,7 @@ package struct BackendCondition: Sendable, Equatable {
     package var state: BackendState {
         if isDraining { return .draining }
         if isUnresolved { return .down }
-        switch check {
+        switch healthCheckState {
         case .down: return .down
         case .unchecked: return .unchecked
         case .up, nil: return isEjected ? .ejected : .up

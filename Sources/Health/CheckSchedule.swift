@@ -34,7 +34,7 @@ package struct CheckSchedule: Sendable, Equatable {
     ///
     /// It is the normal delay divided by the threshold, so that one interval settles the state, but at least
     /// ``minFastDelay``.
-    package func fastDelay(threshold: Int, using random: inout some RandomNumberGenerator) -> Duration {
+    package func fastRecheckDelay(threshold: Int, using random: inout some RandomNumberGenerator) -> Duration {
         let whole = nextDelay(using: &random)
         return min(whole, max(whole / threshold, Self.minFastDelay))
     }

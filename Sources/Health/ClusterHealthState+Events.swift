@@ -6,7 +6,7 @@ extension ClusterHealthState {
         without faulty: Set<String> = [],
         now: Duration
     ) -> Change {
-        self.candidates = candidates
+        self.checkerCandidates = candidates
         self.faultyMembers = faulty
         chooseCheckers()
         return evaluate(now: now)
@@ -25,10 +25,11 @@ extension ClusterHealthState {
             checkedAt: now - max(.zero, observation.age),
             upSince: observation.isUp ? observation.upFor.map { now - max(.zero, $0) } : nil
         )
-        record.isRefuted = earlier?.isRefuted == true && earlier?.result.isUp == observation.isUp
+        record.isContradictedLocally =
+            earlier?.isContradictedLocally == true && earlier?.result.isUp == observation.isUp
         record.isChecker = checkers.contains(member)
         guard store(record) else { return .none }
-        if earlier?.isRefuted == true, !record.isRefuted { chooseCheckers() }
+        if earlier?.isContradictedLocally == true, !record.isContradictedLocally { chooseCheckers() }
         return evaluate(now: now)
     }
 
@@ -36,9 +37,9 @@ extension ClusterHealthState {
     ///
     /// Call it after every check, since it also refreshes the report's age.
     package mutating func recordCheck(_ history: CheckHistory, now: Duration) -> Change {
-        guard isChecking, history.state != .unchecked else { return .none }
+        guard isCheckingLocally, history.state != .unchecked else { return .none }
         let isUp = history.state == .up
-        let finding = HealthRule.CheckResult(isUp: isUp, lastCheckPassed: history.lastCheckPassed)
+        let finding = HealthConsensusRule.CheckResult(isUp: isUp, lastCheckPassed: history.lastCheckPassed)
         let previous = index(of: nodeName).map { records[$0] }
         let start: Duration? =
             switch (isUp, previous?.result.isUp) {
@@ -54,7 +55,7 @@ extension ClusterHealthState {
             streak: history.confirmingResultCount,
             checkedAt: now,
             upSince: start,
-            foundUpAt: isFound ? previous?.foundUpAt ?? now : nil,
+            firstSeenUpAt: isFound ? previous?.firstSeenUpAt ?? now : nil,
             isChecker: checkers.contains(nodeName)
         )
         guard store(record) else { return .none }
@@ -62,7 +63,7 @@ extension ClusterHealthState {
         pendingCheckCount = max(0, pendingCheckCount - 1)
         wasReachedLocally = wasReachedLocally || finding.lastCheckPassed
         hasRequestFailures = false
-        refuteReports(by: finding)
+        markContradictedReports(by: finding)
         return evaluate(now: now)
     }
 
@@ -78,7 +79,7 @@ extension ClusterHealthState {
     /// This may trigger a check but never changes the state.
     package mutating func recordRequestFailures(now: Duration) -> Change {
         // No extra check is needed if this node already runs periodic health checks on the backend.
-        guard !isChecking else { return .none }
+        guard !isCheckingLocally else { return .none }
         hasRequestFailures = true
         return Change(checkAction: updateLocalChecks(now: now))
     }
@@ -114,7 +115,7 @@ extension ClusterHealthState {
         switch state {
         case .up: upSince
         case .down: now
-        case .unchecked: isAdded ? now : nil
+        case .unchecked: isAddedAtRuntime ? now : nil
         }
     }
 }

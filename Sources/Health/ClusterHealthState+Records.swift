@@ -6,18 +6,18 @@ extension ClusterHealthState {
     /// A member's latest health report, with times of this node's clock.
     struct Record: Sendable, Equatable {
         var member: String
-        var result: HealthRule.CheckResult
+        var result: HealthConsensusRule.CheckResult
         var streak: Int
         var checkedAt: Duration
         var upSince: Duration?
         /// When this node first found the backend already up, without observing a down-to-up transition.
         ///
         /// Nil in peers' records.
-        var foundUpAt: Duration?
+        var firstSeenUpAt: Duration?
         /// Whether the reporting member is one of those assigned to health-check this backend and trusted by this node.
         var isChecker = false
         /// Whether a local check has contradicted the report.
-        var isRefuted = false
+        var isContradictedLocally = false
     }
 
     func index(of member: String) -> Int? {
@@ -25,17 +25,17 @@ extension ClusterHealthState {
     }
 
     /// The result of this node's own checks; nil while there is no recent one.
-    var localResult: HealthRule.CheckResult? {
+    var localResult: HealthConsensusRule.CheckResult? {
         records.first { $0.member == nodeName }?.result
     }
 
     /// The other members' health reports that were not contradicted.
     var peerReports: [Record] {
-        records.filter { !$0.isRefuted && $0.member != nodeName }
+        records.filter { !$0.isContradictedLocally && $0.member != nodeName }
     }
 
     /// The records that count as votes: the checkers' records, or all records if there are none.
-    static func votes(_ records: [Record]) -> [Record] {
+    static func votingRecords(_ records: [Record]) -> [Record] {
         let checkers = records.filter(\.isChecker)
         return checkers.isEmpty ? records : checkers
     }
@@ -59,20 +59,21 @@ extension ClusterHealthState {
 
     /// Selects the members whose health checks of this backend this node relies on.
     mutating func chooseCheckers() {
-        let refuted = Set(records.lazy.filter(\.isRefuted).map(\.member))
-        let able = candidates.filter { $0 == nodeName || !faultyMembers.contains($0) && !refuted.contains($0) }
+        let refuted = Set(records.lazy.filter(\.isContradictedLocally).map(\.member))
+        let able = checkerCandidates.filter { $0 == nodeName || !faultyMembers.contains($0) && !refuted.contains($0) }
         checkers = Array(able.prefix(CheckerAssignment.checkerCount))
         for index in records.indices { records[index].isChecker = checkers.contains(records[index].member) }
     }
 
     /// Marks the health reports that this node's own checks contradict.
-    mutating func refuteReports(by localResult: HealthRule.CheckResult) {
-        guard localResult.isSettled else { return }
+    mutating func markContradictedReports(by localResult: HealthConsensusRule.CheckResult) {
+        guard localResult.lastCheckMatchesState else { return }
         var isChanged = false
-        for index in records.indices where records[index].member != nodeName && records[index].result.isSettled {
-            let isRefuted = records[index].result != localResult
-            isChanged = isChanged || isRefuted != records[index].isRefuted
-            records[index].isRefuted = isRefuted
+        for index in records.indices
+        where records[index].member != nodeName && records[index].result.lastCheckMatchesState {
+            let isContradictedLocally = records[index].result != localResult
+            isChanged = isChanged || isContradictedLocally != records[index].isContradictedLocally
+            records[index].isContradictedLocally = isContradictedLocally
         }
         if isChanged { chooseCheckers() }
     }

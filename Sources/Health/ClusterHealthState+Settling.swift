@@ -7,13 +7,13 @@ extension ClusterHealthState {
         // A member whose contradicted health report has expired can be a checker again.
         if records.count < before { chooseCheckers() }
         let reports = self.peerReports
-        let verdict = updateState(Self.votes(reports), now: now)
+        let verdict = updateState(Self.votingRecords(reports), now: now)
         if state == .up { updateUpSince(reports) } else { upSince = nil }
         return Change(transition: verdict, checkAction: updateLocalChecks(now: now))
     }
 
     private mutating func updateState(_ votes: [Record], now: Duration) -> CheckHistory.Transition {
-        let next = HealthRule.state(
+        let next = HealthConsensusRule.state(
             before: state,
             local: localResult,
             hasServed: lastRequestSuccessAt.map { now - $0 < timing.successGracePeriod } ?? false,
@@ -32,17 +32,18 @@ extension ClusterHealthState {
     mutating func updateLocalChecks(now: Duration) -> CheckAction {
         let reports = self.peerReports
         noPeerReportsSince = reports.contains(where: mayRelyOn) ? nil : noPeerReportsSince ?? now
-        let relevant = state == .down ? reports : Self.votes(reports)
-        let isInDoubt = hasRequestFailures || HealthRule.needsImmediateCheck(state, peers: relevant.lazy.map(\.result))
+        let relevant = state == .down ? reports : Self.votingRecords(reports)
+        let isInDoubt =
+            hasRequestFailures || HealthConsensusRule.needsImmediateCheck(state, peers: relevant.lazy.map(\.result))
         defer { neededImmediateCheck = isInDoubt }
-        let wasChecking = isChecking
-        isChecking = isInDoubt || isLocalCheckDue(now: now)
+        let wasChecking = isCheckingLocally
+        isCheckingLocally = isInDoubt || isLocalCheckDue(now: now)
         // A recheck is not urgent if the latest local health check already agrees with the peers' reports.
         let isConfirmed = localResult.map { $0.lastCheckPassed != (state == .up) } ?? false
         if isInDoubt, !neededImmediateCheck, !isConfirmed { return .checkNow }
-        guard isChecking != wasChecking else { return isDownOnlyByPeers ? .checkSoon : .unchanged }
-        if !isChecking { records.removeAll { $0.member == nodeName } }
-        return isChecking ? .startChecking : .stopChecking
+        guard isCheckingLocally != wasChecking else { return isDownOnlyByPeers ? .checkSoon : .unchanged }
+        if !isCheckingLocally { records.removeAll { $0.member == nodeName } }
+        return isCheckingLocally ? .startChecking : .stopChecking
     }
 
     /// Whether this node can rely on a member's checks: the member is a checker or ranks ahead of this node.
@@ -51,7 +52,7 @@ extension ClusterHealthState {
     /// on each other and none would check.
     private func mayRelyOn(_ record: Record) -> Bool {
         if record.isChecker { return true }
-        func rank(_ member: String) -> Int { candidates.firstIndex(of: member) ?? candidates.count }
+        func rank(_ member: String) -> Int { checkerCandidates.firstIndex(of: member) ?? checkerCandidates.count }
         return (rank(record.member), record.member) < (rank(nodeName), nodeName)
     }
 
@@ -59,15 +60,15 @@ extension ClusterHealthState {
     private func isLocalCheckDue(now: Duration) -> Bool {
         // Peers on other releases rely on the top-ranked members for health checks, even on those that this node
         // considers faulty.
-        if checkers.contains(nodeName) || candidates.prefix(CheckerAssignment.checkerCount).contains(nodeName) {
+        if checkers.contains(nodeName) || checkerCandidates.prefix(CheckerAssignment.checkerCount).contains(nodeName) {
             return true
         }
         guard let lastCheckAt else { return true }
         if state == .down, isPoolDown || pendingCheckCount > 0 || now - lastCheckAt >= timing.downRecheckInterval {
             return true
         }
-        if let localResult, !localResult.isSettled || localResult.isUp != (state == .up) { return true }
-        return noPeerReportsSince.map { isChecking || now - $0 >= timing.reportTimeout } ?? false
+        if let localResult, !localResult.lastCheckMatchesState || localResult.isUp != (state == .up) { return true }
+        return noPeerReportsSince.map { isCheckingLocally || now - $0 >= timing.reportTimeout } ?? false
     }
 
     // MARK: Slow start origin
@@ -75,7 +76,7 @@ extension ClusterHealthState {
     private mutating func updateUpSince(_ reports: [Record]) {
         adoptUpSince(reports)
         let own = records.filter { $0.member == self.nodeName }
-        let votes = Self.votes(reports + own).filter { !isLateRecovery($0) }
+        let votes = Self.votingRecords(reports + own).filter { !isLateRecovery($0) }
         if votes.contains(where: \.result.isUp) {
             upSince = Self.majorityUpSince(votes)
         } else if let own = own.first {
@@ -96,7 +97,8 @@ extension ClusterHealthState {
     /// warm. If peers saw it come up after this node found it up, the local report counts as a separate vote.
     private mutating func adoptUpSince(_ reports: [Record]) {
         guard let index = index(of: nodeName), records[index].result.isUp, records[index].upSince == nil,
-            let found = records[index].foundUpAt, let start = Self.majorityUpSince(Self.votes(reports)), start <= found
+            let found = records[index].firstSeenUpAt, let start = Self.majorityUpSince(Self.votingRecords(reports)),
+            start <= found
         else { return }
         records[index].upSince = start
     }

@@ -1,7 +1,7 @@
 /// Combines local checks and peers' health reports to decide whether a backend is up and whether this node must check
 /// it.
 ///
-/// A few members check each backend (``CheckerAssignment``) and gossip their results. ``HealthRule`` determines the
+/// A few members check each backend (``CheckerAssignment``) and gossip their results. ``HealthConsensusRule`` determines the
 /// state. This type stores the reports and requests local checks:
 ///
 /// - *Regularly* if this node is a checker, no reports arrive, or no backend in the pool is up.
@@ -110,19 +110,19 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// firewall.
     package internal(set) var wasReachedLocally: Bool
     /// Whether this node checks the backend.
-    package internal(set) var isChecking = false
+    package internal(set) var isCheckingLocally = false
     /// Whether no backend of the pool is up.
     package internal(set) var isPoolDown = false
     /// The report timing, which a reload may change.
     package var timing: Timing
     let nodeName: String
-    let isAdded: Bool
+    let isAddedAtRuntime: Bool
     /// The fresh reports in order of first arrival.
     ///
     /// There are so few that a linear search beats hashing.
     var records: [Record] = []
     /// The members eligible to health-check the backend, in order of preference.
-    var candidates: [String] = []
+    var checkerCandidates: [String] = []
     /// Members that appear to be faulty and so cannot be checkers.
     var faultyMembers: Set<String> = []
     /// The members whose health checks this node trusts: the first candidates that are neither faulty nor contradicted
@@ -152,24 +152,24 @@ package struct ClusterHealthState: Sendable, Equatable {
         nodeName: String,
         timing: Timing,
         state: CheckHistory.State = .unchecked,
-        isAdded: Bool = false,
+        isAddedAtRuntime: Bool = false,
         now: Duration
     ) {
         self.state = state
         self.nodeName = nodeName
         self.timing = timing
-        self.isAdded = isAdded
+        self.isAddedAtRuntime = isAddedAtRuntime
         wasReachedLocally = state == .up
         cameUpAt = state == .up ? now : nil
         noPeerReportsSince = now
     }
 
     /// When ``tick(now:)`` is next due, if ever.
-    package var nextTickAt: Duration? {
+    package var nextEvaluationAt: Duration? {
         let stale = records.lazy.map { $0.checkedAt + timing.reportTTL }.min()
         // The peer report timeout matters only until this node starts its own health checks.
-        let silence = isChecking ? nil : noPeerReportsSince.map { $0 + timing.reportTimeout }
-        let look = isChecking || state != .down ? nil : lastCheckAt.map { $0 + timing.downRecheckInterval }
+        let silence = isCheckingLocally ? nil : noPeerReportsSince.map { $0 + timing.reportTimeout }
+        let look = isCheckingLocally || state != .down ? nil : lastCheckAt.map { $0 + timing.downRecheckInterval }
         return .earlier(stale, .earlier(silence, look))
     }
 

@@ -11,22 +11,22 @@ package struct DownCauses: Sendable, Equatable {
         package var since: Duration
 
         package init(message: String, since: Duration) {
-            self.message = String(message.prefix(DownCauses.maxLength))
+            self.message = String(message.prefix(DownCauses.maxMessageLength))
             self.since = since
         }
     }
 
     /// The maximum length of a message, which may contain text from the backend.
-    private static let maxLength = 200
+    private static let maxMessageLength = 200
 
     @Boxed private var host: Cause?
-    @Boxed private var check: Cause?
-    @Boxed private var ejection: Cause?
+    @Boxed private var healthCheckCause: Cause?
+    @Boxed private var ejectionCause: Cause?
 
     package init() {}
 
     /// The cause to report; nil for a backend that is not down.
-    package var primaryCause: Cause? { host ?? check ?? ejection }
+    package var primaryCause: Cause? { host ?? healthCheckCause ?? ejectionCause }
 
     /// Sets whether the backend's host name has no address.
     package mutating func setUnresolved(_ isUnresolved: Bool, now: Duration) {
@@ -35,21 +35,21 @@ package struct DownCauses: Sendable, Equatable {
 
     /// Records that local or peer health checks marked the backend down.
     package mutating func recordCheckFailure(_ message: String, now: Duration) {
-        check = Cause(message: message, since: now)
+        healthCheckCause = Cause(message: message, since: now)
     }
 
     /// Updates the message after another failed check, keeping the time.
     package mutating func updateCheckFailure(_ message: String) {
-        check = check.map { Cause(message: message, since: $0.since) }
+        healthCheckCause = healthCheckCause.map { Cause(message: message, since: $0.since) }
     }
 
     /// Clears the health check cause.
-    package mutating func clearCheckFailure() { check = nil }
+    package mutating func clearCheckFailure() { healthCheckCause = nil }
 
     /// Records that the backend was ejected because requests to it failed.
     package mutating func recordEjection(_ message: String, now: Duration) {
-        ejection = Cause(message: message, since: now)
+        ejectionCause = Cause(message: message, since: now)
     }
 
-    package mutating func clearEjection() { ejection = nil }
+    package mutating func clearEjection() { ejectionCause = nil }
 }

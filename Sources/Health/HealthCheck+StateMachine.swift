@@ -33,13 +33,13 @@ package struct HealthCheckStateMachine: Sendable {
         /// The health check has finished.
         ///
         /// Close its connection, cancel its timeout, apply the result and call ``tick()`` after the result's delay.
-        case conclude(Conclusion)
+        case conclude(CheckOutcome)
         /// Close the connection of this check and stop its timeout; no event is awaited any more.
         case abandon(check: UInt64)
     }
 
     /// The outcome of one check.
-    package struct Conclusion: Sendable, Equatable {
+    package struct CheckOutcome: Sendable, Equatable {
         /// The ID of the finished check.
         package var checkID: UInt64
         /// The failure, or nil if the check passed.
@@ -95,9 +95,9 @@ package struct HealthCheckStateMachine: Sendable {
     /// The fast recheck delay for when peers report the backend down but the local threshold is not reached.
     ///
     /// Nil unless idle.
-    package func fastDelay(using random: inout some RandomNumberGenerator) -> Duration? {
+    package func fastRecheckDelay(using random: inout some RandomNumberGenerator) -> Duration? {
         guard state == .idle else { return nil }
-        return schedule.fastDelay(threshold: history.unhealthyThreshold, using: &random)
+        return schedule.fastRecheckDelay(threshold: history.unhealthyThreshold, using: &random)
     }
 
     /// Handles an established connection.
@@ -105,7 +105,7 @@ package struct HealthCheckStateMachine: Sendable {
         guard state == .connecting, currentCheckID == self.currentCheckID else { return .none }
         switch kind {
         case .tcp:
-            return conclude(nil, using: &random)
+            return finishCheck(nil, using: &random)
         case .http, .exchange:
             state = .awaitingResponse
             return .sendRequest(check: currentCheckID)
@@ -127,7 +127,7 @@ package struct HealthCheckStateMachine: Sendable {
             return .none
         }
         let isExpected = expected.contains { $0.contains(status) }
-        return conclude(isExpected ? nil : .status(status), using: &random)
+        return finishCheck(isExpected ? nil : .status(status), using: &random)
     }
 
     /// Handles the response to a ``Kind/exchange`` check.
@@ -137,21 +137,22 @@ package struct HealthCheckStateMachine: Sendable {
         using random: inout some RandomNumberGenerator
     ) -> Action {
         guard state == .awaitingResponse, currentCheckID == self.currentCheckID, kind == .exchange else { return .none }
-        return conclude(isExpected ? nil : .invalidResponse, using: &random)
+        return finishCheck(isExpected ? nil : .invalidResponse, using: &random)
     }
 
     /// Handles a failed connect, a broken connection or an invalid response.
-    package mutating func failed(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+    package mutating func checkFailed(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action
+    {
         guard currentCheckID == self.currentCheckID else { return .none }
         switch state {
-        case .connecting: return conclude(.connect, using: &random)
-        case .awaitingResponse: return conclude(.invalidResponse, using: &random)
+        case .connecting: return finishCheck(.connect, using: &random)
+        case .awaitingResponse: return finishCheck(.invalidResponse, using: &random)
         case .idle, .stopped: return .none
         }
     }
 
     /// Schedules the next check without recording a result, after a failure that was not the backend's.
-    package mutating func skipped(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+    package mutating func skipCheck(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
         guard state == .connecting, currentCheckID == self.currentCheckID else { return .none }
         state = .idle
         return .schedule(after: schedule.nextDelay(using: &random))
@@ -162,7 +163,7 @@ package struct HealthCheckStateMachine: Sendable {
         guard currentCheckID == self.currentCheckID, state == .connecting || state == .awaitingResponse else {
             return .none
         }
-        return conclude(.timeout, using: &random)
+        return finishCheck(.timeout, using: &random)
     }
 
     /// Stops checking the backend.
@@ -172,7 +173,7 @@ package struct HealthCheckStateMachine: Sendable {
         return wasChecking ? .abandon(check: currentCheckID) : .none
     }
 
-    private mutating func conclude(
+    private mutating func finishCheck(
         _ failure: Failure?,
         using random: inout some RandomNumberGenerator
     ) -> Action {
@@ -180,7 +181,7 @@ package struct HealthCheckStateMachine: Sendable {
         let transition = history.record(isSuccess: failure == nil)
         let delay = schedule.nextDelay(using: &random)
         return .conclude(
-            Conclusion(checkID: currentCheckID, failure: failure, transition: transition, nextCheckDelay: delay)
+            CheckOutcome(checkID: currentCheckID, failure: failure, transition: transition, nextCheckDelay: delay)
         )
     }
 }

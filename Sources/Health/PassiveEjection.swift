@@ -50,19 +50,19 @@ package struct PassiveEjection: Sendable, Equatable {
     }
 
     /// When the ejection ends; nil while the backend is in use.
-    package private(set) var until: Duration?
+    package private(set) var ejectedUntil: Duration?
     /// The number of ejections that determines the length of the next one.
     private var ejectionCount = 0
     /// The start of the current period without ejections.
     private var lastEjectionEndedAt = Duration.zero
     /// Whether a passing active health check ends the current ejection early.
-    private var endsWithCheck = false
+    private var endsOnPassingCheck = false
     /// When a passing active health check last ended an ejection.
     private var restoredByCheckAt: Duration?
 
     package init() {}
 
-    package var isActive: Bool { until != nil }
+    package var isActive: Bool { ejectedUntil != nil }
 
     /// Handles the backend reaching its consecutive failure threshold.
     ///
@@ -82,42 +82,42 @@ package struct PassiveEjection: Sendable, Equatable {
     ) -> Outcome {
         guard !isActive else { return .alreadyEjected }
         guard isAllowed else { return .limitReached }
-        ejectionCount = max(0, ejectionCount - quietIntervals(of: limits.baseDuration, now: now)) + 1
+        ejectionCount = max(0, ejectionCount - intervalsSinceLastEjection(of: limits.baseDuration, now: now)) + 1
         let duration = min(limits.baseDuration * ejectionCount, limits.maxDuration)
         // Cap the count at the maximum duration, since a higher one would only take longer to decay.
         if duration == limits.maxDuration {
             ejectionCount = Int((limits.maxDuration / limits.baseDuration).rounded(.up))
         }
-        until = now + duration
+        ejectedUntil = now + duration
         // If no request has succeeded since a check ended an ejection, the checks are missing the problem.
-        let isCheckRight = restoredByCheckAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
-        endsWithCheck = cause == .connections && isCheckRight
+        let isHealthCheckReliable = restoredByCheckAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
+        endsOnPassingCheck = cause == .connections && isHealthCheckReliable
         return .ejected(until: now + duration)
     }
 
     /// Handles a passing active health check and returns whether it ended an ejection.
     package mutating func checkSucceeded(now: Duration) -> Bool {
-        guard isActive, endsWithCheck else { return false }
+        guard isActive, endsOnPassingCheck else { return false }
         restoredByCheckAt = now
         return end(now: now)
     }
 
     /// Ends an expired ejection and returns whether it did.
-    package mutating func tick(now: Duration) -> Bool {
-        guard let until, until <= now else { return false }
-        return end(now: until)
+    package mutating func endIfExpired(now: Duration) -> Bool {
+        guard let ejectedUntil, ejectedUntil <= now else { return false }
+        return end(now: ejectedUntil)
     }
 
     /// Ends the ejection, even before its time; returns whether there was one.
     package mutating func end(now: Duration) -> Bool {
         guard isActive else { return false }
-        until = nil
+        ejectedUntil = nil
         lastEjectionEndedAt = now
         return true
     }
 
     /// The number of whole base intervals since the last ejection ended, at most the number of counted ejections.
-    private func quietIntervals(of base: Duration, now: Duration) -> Int {
+    private func intervalsSinceLastEjection(of base: Duration, now: Duration) -> Int {
         guard ejectionCount > 0, base > .zero else { return 0 }
         return Int(min(Double(ejectionCount), max(0, (now - lastEjectionEndedAt) / base)))
     }

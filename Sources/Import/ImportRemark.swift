@@ -58,25 +58,26 @@ final class RemarkCollector {
         let remarks = remarks.map(\.truncated)
         for remark in remarks where seenRemarks.insert(remark).inserted { all.append(remark) }
         return RemarkGroup.groups(of: remarks.filter { $0.kind != .unneeded }).map { group in
-            let file = group.first.position.file.split(separator: "/").last ?? ""
-            let word = [.denied: "denied; ", .returns501: "returns 501; "][group.first.kind] ?? ""
-            return "\(file):\(group.first.position.line): \(group.directives): \(word)\(group.first.advice)"
+            let file = group.firstRemark.position.file.split(separator: "/").last ?? ""
+            let word = [.denied: "denied; ", .returns501: "returns 501; "][group.firstRemark.kind] ?? ""
+            return
+                "\(file):\(group.firstRemark.position.line): \(group.directiveList): \(word)\(group.firstRemark.advice)"
         }
     }
 }
 
 /// Remarks that give the same advice for several directives.
 struct RemarkGroup {
-    var first: ImportRemark
+    var firstRemark: ImportRemark
     private var otherRemarks: [ImportRemark] = []
 
     /// The directives as a comma-separated list.
     ///
     /// All but the first omit their arguments.
-    var directives: String {
-        var names = [first.directive]
+    var directiveList: String {
+        var names = [firstRemark.directive]
         for other in otherRemarks {
-            let name = "\(other.name) (\(other.position.line))"
+            let name = "\(other.directiveName) (\(other.position.line))"
             if !names.contains(name) { names.append(name) }
         }
         return names.joined(separator: ", ")
@@ -92,26 +93,28 @@ struct RemarkGroup {
                 groups[index].otherRemarks.append(remark)
             } else {
                 indices[key] = groups.count
-                groups.append(Self(first: remark))
+                groups.append(Self(firstRemark: remark))
             }
         }
         return groups
     }
 
-    private init(first: ImportRemark) { self.first = first }
+    private init(firstRemark: ImportRemark) { self.firstRemark = firstRemark }
 }
 
 extension [ImportRemark] {
     /// The report for standard error: problems first, then directives that need no action.
     package var reportLines: [String] {
         let reported = RemarkGroup.groups(of: filter { $0.kind != .unneeded }).map { group in
-            "\(group.first.position): \(group.first.kind.text): \(group.directives): \(group.first.advice)"
+            "\(group.firstRemark.position): \(group.firstRemark.kind.text): \(group.directiveList): \(group.firstRemark.advice)"
         }
         let unneeded = filter { $0.kind == .unneeded }
         let files = unneeded.map(\.position.file).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
         return reported
             + files.map { file in
-                let names = unneeded.filter { $0.position.file == file }.map { "\($0.name) (\($0.position.line))" }
+                let names = unneeded.filter { $0.position.file == file }.map {
+                    "\($0.directiveName) (\($0.position.line))"
+                }
                 return "\(file): nothing to do for: \(names.joined(separator: ", "))"
             }
     }
@@ -119,7 +122,7 @@ extension [ImportRemark] {
 
 extension ImportRemark {
     /// The directive without its values.
-    fileprivate var name: String {
+    fileprivate var directiveName: String {
         let words = directive.split(separator: " ")
         let count = words.first.map { HAProxyKeywordTable.compoundKeywords.contains(String($0)) } ?? false ? 2 : 1
         return words.prefix(count).joined(separator: " ")

@@ -6,7 +6,7 @@ package enum SourceProduct: String, Sendable, CaseIterable {
     case envoy
 
     /// The display name.
-    var name: String {
+    var displayName: String {
         switch self {
         case .nginx: "nginx"
         case .haproxy: "HAProxy"

@@ -22,17 +22,17 @@ package final class IngressController: Sendable {
         /// Nil if queries are not allowed.
         package var queryMembers: (@Sendable (_ question: [UInt8], _ member: String?) async -> [String: [UInt8]])?
         /// This node's member name.
-        package var name: String
+        package var memberName: String
 
         package init(
-            name: String,
+            memberName: String,
             fileConfiguration: @escaping @Sendable () -> Configuration,
             supplyBackendLists: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
             apply: @escaping @Sendable (SourceState) async -> Bool,
             diagnostics: @escaping @Sendable () -> [FragmentError]
         ) {
-            (self.name, self.fileConfiguration, self.supplyBackendLists, self.apply, self.diagnostics) = (
-                name, fileConfiguration, supplyBackendLists, apply, diagnostics
+            (self.memberName, self.fileConfiguration, self.supplyBackendLists, self.apply, self.diagnostics) = (
+                memberName, fileConfiguration, supplyBackendLists, apply, diagnostics
             )
         }
     }
@@ -57,7 +57,7 @@ package final class IngressController: Sendable {
         /// The Service ports that the latest translation uses.
         ///
         /// `obsoletePorts` has those that only older pools use.
-        var requiredPorts = ShardedTable<KubernetesTranslation.CountedPort>()
+        var requiredPorts = ShardedTable<KubernetesTranslation.RefCountedServicePort>()
         var obsoletePorts: Set<ServicePort> = []
         /// The `namespace/name` of each served Ingress.
         ///
@@ -66,7 +66,7 @@ package final class IngressController: Sendable {
         /// Pending API writes for the active Gateways and routes.
         var writes: [any PendingWrite] = []
         /// The last failure to write a status or event, and how long to report it.
-        var writeProblem: (text: String, until: ContinuousClock.Instant)?
+        var lastWriteFailure: (text: String, until: ContinuousClock.Instant)?
     }
 
     /// How often the object store is polled for changes.
@@ -76,15 +76,15 @@ package final class IngressController: Sendable {
     private static let maxBatchDelay = Duration.seconds(5)
 
     private let source: KubernetesSource
-    private let server: KubernetesClient
+    private let apiClient: KubernetesClient
     private let validators: Validators
     private let store = ObjectStore()
     private let watches: [any ResourceWatch]
     private let watchedKinds: [String]
     private let state = Mutex(State())
 
-    package init(_ source: KubernetesSource, server: KubernetesClient, validators: Validators) {
-        (self.source, self.server, self.validators) = (source, server, validators)
+    package init(_ source: KubernetesSource, apiClient: KubernetesClient, validators: Validators) {
+        (self.source, self.apiClient, self.validators) = (source, apiClient, validators)
         watches = source.watches(into: store)
         watchedKinds = watches.map(\.name)
     }
@@ -92,14 +92,16 @@ package final class IngressController: Sendable {
     /// Whether the initial Kubernetes configuration has been applied, with a description of the sync state.
     package var readiness: (isReady: Bool, detail: String) {
         let problem = store.watchError.map { "the API server \($0)" }
-        guard state.withLock({ $0.servedIngressKeys != nil }) else { return (false, problem ?? "waiting for the initial sync with the API server") }
+        guard state.withLock({ $0.servedIngressKeys != nil }) else {
+            return (false, problem ?? "waiting for the initial sync with the API server")
+        }
         return (true, problem.map { "using the last known state; \($0)" } ?? "up to date")
     }
 
     /// Lists and translates all objects once, for a configuration check.
     package func fetchOnce(for fileConfiguration: Configuration) async -> SourceState {
         do throws(APIFailure) {
-            for watch in watches { _ = try await watch.list(from: server) }
+            for watch in watches { _ = try await watch.list(from: apiClient) }
         } catch {
             return SourceState(watchError: "the API server \(error.message)")
         }
@@ -114,12 +116,12 @@ package final class IngressController: Sendable {
     package func run(for node: NodeCallbacks) async {
         // API requests end only by timeout, so use unstructured tasks that shutdown does not wait for.
         let requests =
-            watches.map { watch in Task { await watch.run(self.server) } } + [Task { await runReporter(node) }]
+            watches.map { watch in Task { await watch.run(self.apiClient) } } + [Task { await runStatusReporter(node) }]
         defer { for task in requests { task.cancel() } }
         await withTaskGroup(of: Void.self) { group in
             group.addTask { await self.translate(for: node) }
-            group.addTask { await self.copyFromMembers(node) }
-            while await Self.sleep(Self.pollInterval) { self.supplyChanges(to: node) }
+            group.addTask { await self.copyObjectsFromMembers(node) }
+            while await Self.sleep(Self.pollInterval) { self.supplyChangedBackends(to: node) }
         }
     }
 
@@ -146,7 +148,7 @@ package final class IngressController: Sendable {
             var added = outcome.state
             added.watchError = problem
             // Supply backends before new pools appear. Old pools keep theirs until they are removed.
-            supplyNewPorts(outcome.ports, node)
+            supplyBackendsForNewPorts(outcome.ports, node)
             if added == applied?.state ? true : await node.apply(added) {
                 let isFirst = state.withLock { state in
                     defer {
@@ -156,7 +158,7 @@ package final class IngressController: Sendable {
                     }
                     return state.servedIngressKeys == nil
                 }
-                removeObsoleteLists(node)
+                removeUnusedBackendLists(node)
                 applied = (added, listeners, mayWrite)
                 if !isFirst { delay = min(max(delay, (.now - began) * Self.batchDelayFactor), Self.maxBatchDelay) }
             } else {
@@ -167,7 +169,7 @@ package final class IngressController: Sendable {
 
     private var problem: String? {
         if let problem = store.watchError { return "the API server \(problem); using the last known state" }
-        if let (text, until) = state.withLock({ $0.writeProblem }), until > .now {
+        if let (text, until) = state.withLock({ $0.lastWriteFailure }), until > .now {
             return "the API server \(text); statuses or events are not written"
         }
         // A cluster without Gateway API is normal, but missing RBAC permissions are an error.
@@ -180,14 +182,17 @@ package final class IngressController: Sendable {
     /// With partial data, statuses would be wrong and Services deleted.
     private var hasAllGatewayKinds: Bool {
         // Releases of Gateway API before 1.1 have no GRPCRoute.
-        source.gateways != nil && store.isLive(watchedKinds)
+        source.gateways != nil && store.hasLiveWatches(watchedKinds)
             && store.unavailableKindErrors.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
     }
 
     // MARK: Backends
 
     /// Supplies the backend lists of newly used ports.
-    private func supplyNewPorts(_ ports: ShardedTable<KubernetesTranslation.CountedPort>, _ node: NodeCallbacks) {
+    private func supplyBackendsForNewPorts(
+        _ ports: ShardedTable<KubernetesTranslation.RefCountedServicePort>,
+        _ node: NodeCallbacks
+    ) {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
             let objects = store.objects
@@ -207,7 +212,7 @@ package final class IngressController: Sendable {
     }
 
     /// Removes the backend lists that no active pool needs.
-    private func removeObsoleteLists(_ node: NodeCallbacks) {
+    private func removeUnusedBackendLists(_ node: NodeCallbacks) {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
             for port in state.obsoletePorts {
@@ -215,7 +220,7 @@ package final class IngressController: Sendable {
                     state.portsByService[service]?.remove(port)
                     if state.portsByService[service]?.isEmpty == true { state.portsByService[service] = nil }
                 }
-                lists[port.name] = .some(nil)
+                lists[port.backendListName] = .some(nil)
             }
             state.obsoletePorts = []
             if !lists.isEmpty { node.supplyBackendLists(lists) }
@@ -223,13 +228,13 @@ package final class IngressController: Sendable {
     }
 
     /// Supplies backend lists for only the Services whose endpoints changed.
-    private func supplyChanges(to node: NodeCallbacks) {
+    private func supplyChangedBackends(to node: NodeCallbacks) {
         // Publish while holding the lock, so that an older backend list cannot replace a newer one.
         state.withLock { state in
             let lists = store.update { [ports = state.portsByService] objects in
                 defer { objects.changedServices = [] }
                 let changed = objects.changedServices.flatMap { ports[$0] ?? [] }
-                return changed.map { ($0.name, Optional($0.backends(in: objects, by: source))) }
+                return changed.map { ($0.backendListName, Optional($0.backends(in: objects, by: source))) }
             }
             if !lists.isEmpty { node.supplyBackendLists(Dictionary(lists) { $1 }) }
         }
@@ -237,10 +242,10 @@ package final class IngressController: Sendable {
 
     // MARK: Reports
 
-    private func runReporter(_ node: NodeCallbacks) async {
+    private func runStatusReporter(_ node: NodeCallbacks) async {
         var reporter = IngressReporter(source)
         while await Self.sleep(.seconds(1)) {
-            guard store.isLive(watchedKinds),
+            guard store.hasLiveWatches(watchedKinds),
                 case (let served?, let writes) = state.withLock({ ($0.servedIngressKeys, $0.writes) })
             else { continue }
             let due = reporter.dueWrites(
@@ -252,13 +257,14 @@ package final class IngressController: Sendable {
             guard !due.isEmpty else { continue }
             // Only the in-sync member with the lowest name writes statuses. Two writers during a partition are
             // harmless.
-            guard await !queryMemberFreshness(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
+            guard await !queryMemberFreshness(node).contains(where: { $0.value == .live && $0.key < node.memberName })
+            else {
                 _ = await Self.sleep(.seconds(4))
                 continue
             }
             for report in due.prefix(500) where !Task.isCancelled {
-                guard let failure = await reporter.send(report, to: server) else { continue }
-                state.withLock { $0.writeProblem = (failure.message, .now + IngressReporter.retryInterval * 2) }
+                guard let failure = await reporter.send(report, to: apiClient) else { continue }
+                state.withLock { $0.lastWriteFailure = (failure.message, .now + IngressReporter.retryInterval * 2) }
                 break
             }
         }
@@ -284,7 +290,9 @@ extension IngressController {
     package func respond(_ query: [UInt8]) -> [UInt8]? {
         guard query.starts(with: Self.queryPrefix.utf8), store.hasSynced(watchedKinds) else { return nil }
         let words = String(decoding: query.dropFirst(Self.queryPrefix.utf8.count), as: UTF8.self).split(separator: " ")
-        guard let kind = words.first else { return [(store.isLive(watchedKinds) ? Freshness.live : .stale).rawValue] }
+        guard let kind = words.first else {
+            return [(store.hasLiveWatches(watchedKinds) ? Freshness.live : .stale).rawValue]
+        }
         return watches.first { $0.name == kind }?.encodePage(after: words.dropFirst().joined())
     }
 
@@ -295,13 +303,15 @@ extension IngressController {
     }
 
     /// Copies Kubernetes objects from another cluster member if this node cannot reach the API server.
-    private func copyFromMembers(_ node: NodeCallbacks) async {
+    private func copyObjectsFromMembers(_ node: NodeCallbacks) async {
         guard let queryMembers = node.queryMembers else { return }
         // Give an unresponsive API server a few seconds at startup.
         let deadline = ContinuousClock.now + .seconds(3)
         while await Self.sleep(store.hasSynced(watchedKinds) ? .seconds(10) : .milliseconds(500)) {
             let isKnown = store.hasSynced(watchedKinds)
-            guard !store.isLive(watchedKinds), store.watchError != nil || !isKnown && .now > deadline else { continue }
+            guard !store.hasLiveWatches(watchedKinds), store.watchError != nil || !isKnown && .now > deadline else {
+                continue
+            }
             let useful = await queryMemberFreshness(node).filter { !isKnown || $0.value == .live }
             guard let member = useful.shuffled().max(by: { $0.value.rawValue < $1.value.rawValue })?.key else {
                 continue

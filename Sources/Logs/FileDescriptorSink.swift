@@ -25,7 +25,7 @@ final class FileDescriptorSink: LogSink {
     private var ownsDescriptor = true
     private var kind = Kind.file
     /// The file's length after a failed write, used to detect appends by other processes; otherwise -1.
-    private var lengthAtFailure: off_t = -1
+    private var fileLengthAtFailure: off_t = -1
 
     /// Appends to a file, which is created if necessary.
     init(path: String) {
@@ -73,7 +73,7 @@ final class FileDescriptorSink: LogSink {
         self.close()
         self.descriptor = new
         self.ownsDescriptor = true
-        self.lengthAtFailure = -1
+        self.fileLengthAtFailure = -1
         self.detectKind()
     }
 
@@ -96,7 +96,7 @@ final class FileDescriptorSink: LogSink {
     // MARK: Writing
 
     func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
-        let part = self.kind == .file ? bytes : Self.wholeLines(bytes)
+        let part = self.kind == .file ? bytes : Self.linesFittingAtomicWrite(bytes)
         // Only an inherited descriptor can block; those opened here are in non-blocking mode.
         if !self.ownsDescriptor, self.kind == .pipe || self.kind == .terminal, !self.isWritable {
             return self.resultWhenFull
@@ -110,7 +110,7 @@ final class FileDescriptorSink: LogSink {
         case EINTR: return .wrote(0)
         case EAGAIN: return self.resultWhenFull
         case let code:
-            self.lengthAtFailure = self.currentLength
+            self.fileLengthAtFailure = self.currentFileLength
             return .failed(code)
         }
     }
@@ -118,7 +118,7 @@ final class FileDescriptorSink: LogSink {
     private var resultWhenFull: LogWriteResult { self.kind == .terminal ? .busy : .full(self.descriptor) }
 
     /// As many whole lines as fit in one write, or a part of a long line.
-    private static func wholeLines(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    private static func linesFittingAtomicWrite(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard bytes.count > self.maxAtomicWrite else { return bytes }
         let part = bytes[..<self.maxAtomicWrite]
         let end = part.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? part.endIndex
@@ -131,13 +131,14 @@ final class FileDescriptorSink: LogSink {
         return poll(&wanted, 1, 0) != 0
     }
 
-    func continuation() -> LineContinuation {
+    func partialLineRecovery() -> PartialLineRecovery {
         guard self.kind == .file else { return .rewrite }
         // Another process may have appended to the file after the incomplete line.
-        return self.lengthAtFailure >= 0 && self.lengthAtFailure == self.currentLength ? .rest : .rewriteOnNewLine
+        return self.fileLengthAtFailure >= 0 && self.fileLengthAtFailure == self.currentFileLength
+            ? .rest : .rewriteOnNewLine
     }
 
-    private var currentLength: off_t {
+    private var currentFileLength: off_t {
         var status = stat()
         return fstat(self.descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG ? status.st_size : -1
     }

@@ -46,5 +46,5 @@ final class JournalSink: LogSink {
     }
 
     /// A datagram is sent whole or not at all.
-    func continuation() -> LineContinuation { .rewrite }
+    func partialLineRecovery() -> PartialLineRecovery { .rewrite }
 }

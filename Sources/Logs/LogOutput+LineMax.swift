@@ -12,7 +12,7 @@ extension LogOutput.Destination {
         /// The atomic write size of a pipe with several writers (PIPE_BUF in pipe(7)).
         static let sharedPipe = 4_096
         /// Container engines split longer lines on standard output.
-        static let output = 16_384
+        static let standardOutput = 16_384
         /// Fluent Bit stops reading a file that has a longer line.
         static let file = 32_767
     }
@@ -21,7 +21,7 @@ extension LogOutput.Destination {
     ///
     /// - Parameter maxMessage: The configured message size limit, or nil for the consumer's default.
     /// - Returns: The length in bytes that keeps a message and its header within the limit.
-    package func maxLine(_ maxMessage: Int?) -> Int {
+    package func maxLineLength(_ maxMessage: Int?) -> Int {
         switch self {
         case .syslog(let server, _):
             let size = maxMessage ?? SizeLimits.syslog
@@ -31,7 +31,7 @@ extension LogOutput.Destination {
             return (isDatagram ? min(size, SizeLimits.datagram) : size) - header + 1
         case .file(let path): return maxMessage ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
         case .descriptor(let descriptor):
-            return maxMessage ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.output)
+            return maxMessage ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.standardOutput)
         // The journal limits each field separately.
         case .journal: return .max
         }

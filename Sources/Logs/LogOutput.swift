@@ -19,7 +19,7 @@ package final class LogOutput: Sendable {
     /// The time after which ``close()`` and ``flush()`` stop waiting while writes fail.
     ///
     /// It is long enough for journald to restart.
-    private static let errorTimeout = Duration.milliseconds(500)
+    private static let flushTimeoutAfterError = Duration.milliseconds(500)
     /// The longest time to wait for the last lines, or for the destination to open.
     private static let closeTimeout = Duration.seconds(5)
 
@@ -37,9 +37,9 @@ package final class LogOutput: Sendable {
         _ destination: Destination,
         maxBytes: Int,
         counts: LogLossCounters,
-        gapNotice: (@Sendable (Int) -> [UInt8])? = nil
+        droppedLinesNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
-        self.queue = LogQueue(maxBytes: maxBytes, reportsGaps: gapNotice != nil, counts: counts)
+        self.queue = LogQueue(maxBytes: maxBytes, reportsDroppedLines: droppedLinesNotice != nil, counts: counts)
         self.thread = .shared
         let sink: any LogSink =
             switch destination {
@@ -48,7 +48,7 @@ package final class LogOutput: Sendable {
             case .journal(let path): JournalSink(path: path)
             case .syslog(let server, let hasSeverities): SyslogSink(server, hasSeverities: hasSeverities)
             }
-        self.thread.add(LogWriter(queue: self.queue, sink: sink, gapNotice: gapNotice ?? { _ in [] }))
+        self.thread.add(LogWriter(queue: self.queue, sink: sink, droppedLinesNotice: droppedLinesNotice ?? { _ in [] }))
     }
 
     deinit {
@@ -100,7 +100,7 @@ package final class LogOutput: Sendable {
             guard unwritten > 0 else { return true }
             let now = ContinuousClock.now
             if unwritten < left { (left, progress) = (unwritten, now) }
-            let timeout = self.queue.errorMessage == nil ? Self.stallTimeout : Self.errorTimeout
+            let timeout = self.queue.errorMessage == nil ? Self.stallTimeout : Self.flushTimeoutAfterError
             guard now - progress < timeout, now - begin < Self.closeTimeout else { return false }
             await Self.sleepBriefly()
         }

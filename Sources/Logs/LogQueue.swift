@@ -6,7 +6,7 @@ import Synchronization
 final class LogQueue: Sendable {
     /// The queue's size limit while writes fail; a disk may stay full for a long time, and memory is needed for
     /// traffic.
-    static let maxFailingBytes = 1 << 20
+    static let maxBytesWhileFailing = 1 << 20
 
     /// The next step for the writing thread.
     enum NextStep {
@@ -37,16 +37,16 @@ final class LogQueue: Sendable {
     }
 
     private let maxBytes: Int
-    private let reportsGaps: Bool
+    private let reportsDroppedLines: Bool
     private let counts: LogLossCounters
     private let state = Mutex(State())
 
     /// Creates an empty queue.
     ///
     /// If `reportsDroppedLines`, a notice is logged where lines were dropped.
-    init(maxBytes: Int, reportsGaps: Bool, counts: LogLossCounters) {
+    init(maxBytes: Int, reportsDroppedLines: Bool, counts: LogLossCounters) {
         self.maxBytes = maxBytes
-        self.reportsGaps = reportsGaps
+        self.reportsDroppedLines = reportsDroppedLines
         self.counts = counts
     }
 
@@ -58,7 +58,7 @@ final class LogQueue: Sendable {
         let dropped = self.state.withLock { state -> [[UInt8]] in
             guard state.closeMode == .no else { return [chunk] }
             state.pendingChunks.append(chunk)
-            return self.trim(&state)
+            return self.dropOldestOverLimit(&state)
         }
         self.countDropped(dropped)
     }
@@ -99,7 +99,7 @@ final class LogQueue: Sendable {
     /// Call this when the previous chunk is finished.
     func next() -> NextStep {
         self.state.withLock { state in
-            if self.reportsGaps, state.unreportedDropCount > 0, state.closeMode != .now {
+            if self.reportsDroppedLines, state.unreportedDropCount > 0, state.closeMode != .now {
                 defer { state.unreportedDropCount = 0 }
                 // The length of the dropped-lines notice is not known yet; any positive number marks a write in
                 // progress.
@@ -123,13 +123,13 @@ final class LogQueue: Sendable {
     }
 
     /// Whether the queue is closing and accepts no more lines.
-    var isEnding: Bool { self.state.withLock { $0.closeMode != .no } }
+    var isClosing: Bool { self.state.withLock { $0.closeMode != .no } }
 
     /// Whether the queue was closed without flushing.
     var isAborted: Bool { self.state.withLock { $0.closeMode == .now } }
 
     /// Records that the destination is open and clears any error.
-    func opened() {
+    func recordOpened() {
         self.state.withLock { state in
             state.isOpen = true
             state.errorMessage = nil
@@ -151,7 +151,7 @@ final class LogQueue: Sendable {
         let dropped = self.state.withLock { state -> [[UInt8]] in
             state.inProgressBytes = unwritten
             state.errorMessage = errorMessage
-            return self.trim(&state)
+            return self.dropOldestOverLimit(&state)
         }
         self.countDropped(dropped)
     }
@@ -163,13 +163,13 @@ final class LogQueue: Sendable {
     }
 
     /// Records that the rest of the current chunk was dropped.
-    func droppedChunk(unwritten: Int) {
+    func recordDroppedChunk(unwritten: Int) {
         self.counts.recordDropped(chunks: 1, bytes: unwritten)
         self.state.withLock { $0.inProgressBytes = 0 }
     }
 
-    private func trim(_ state: inout State) -> [[UInt8]] {
-        let max = state.errorMessage == nil ? self.maxBytes : min(self.maxBytes, Self.maxFailingBytes)
+    private func dropOldestOverLimit(_ state: inout State) -> [[UInt8]] {
+        let max = state.errorMessage == nil ? self.maxBytes : min(self.maxBytes, Self.maxBytesWhileFailing)
         var dropped: [[UInt8]] = []
         while state.pendingChunks.byteCount + state.inProgressBytes > max, let oldest = state.pendingChunks.takeFirst()
         {
@@ -187,7 +187,7 @@ final class LogQueue: Sendable {
 /// A FIFO queue of log chunks with amortized constant-time removal.
 struct LogChunkQueue {
     private var chunks: [[UInt8]] = []
-    private var first = 0
+    private var headIndex = 0
     private(set) var byteCount = 0
 
     mutating func append(_ chunk: [UInt8]) {
@@ -196,21 +196,21 @@ struct LogChunkQueue {
     }
 
     mutating func takeFirst() -> [UInt8]? {
-        guard self.first < self.chunks.count else { return nil }
-        let chunk = self.chunks[self.first]
-        self.chunks[self.first] = []
-        self.first += 1
+        guard self.headIndex < self.chunks.count else { return nil }
+        let chunk = self.chunks[self.headIndex]
+        self.chunks[self.headIndex] = []
+        self.headIndex += 1
         self.byteCount -= chunk.count
         // Compact only once half of the entries are consumed. Usually there is just one.
-        if self.first * 2 >= self.chunks.count {
-            self.chunks.removeFirst(self.first)
-            self.first = 0
+        if self.headIndex * 2 >= self.chunks.count {
+            self.chunks.removeFirst(self.headIndex)
+            self.headIndex = 0
         }
         return chunk
     }
 
     mutating func removeAll() -> [[UInt8]] {
         defer { self = LogChunkQueue() }
-        return Array(self.chunks[self.first...])
+        return Array(self.chunks[self.headIndex...])
     }
 }

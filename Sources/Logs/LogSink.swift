@@ -16,17 +16,17 @@ protocol LogSink: AnyObject {
     func reopen() throws(LogFailure)
 
     /// How to continue a line of which only the beginning was written before a failure.
-    func continuation() -> LineContinuation
+    func partialLineRecovery() -> PartialLineRecovery
 
     /// Closes the file descriptor, unless it was inherited.
     func close()
 
     /// The prefix of the error message for a failed write.
-    var failureSubject: String { get }
+    var writeErrorPrefix: String { get }
 }
 
 extension LogSink {
-    var failureSubject: String { "cannot write" }
+    var writeErrorPrefix: String { "cannot write" }
 }
 
 enum LogWriteResult: Equatable {
@@ -43,7 +43,7 @@ enum LogWriteResult: Equatable {
 }
 
 /// How to continue a line of which only the beginning was written before a failure.
-enum LineContinuation: Equatable {
+enum PartialLineRecovery: Equatable {
     case rest
     /// Write the whole line again.
     case rewrite

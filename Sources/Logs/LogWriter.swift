@@ -23,20 +23,20 @@ final class LogWriter {
 
     private let queue: LogQueue
     private let sink: any LogSink
-    private let gapNotice: @Sendable (Int) -> [UInt8]
+    private let droppedLinesNotice: @Sendable (Int) -> [UInt8]
     /// The chunk being written, of which ``writtenByteCount`` bytes are done.
     private var chunk: [UInt8] = []
-    private var written = 0
+    private var writtenByteCount = 0
     /// Whether a line feed must be written first, to terminate a partly written line.
     private var needsLineEnd = false
     private var hasFailed = false
     private var retryAt: UInt64 = 0
 
     /// `droppedLinesNotice` builds the line that reports a number of dropped chunks.
-    init(queue: LogQueue, sink: any LogSink, gapNotice: @escaping @Sendable (Int) -> [UInt8]) {
+    init(queue: LogQueue, sink: any LogSink, droppedLinesNotice: @escaping @Sendable (Int) -> [UInt8]) {
         self.queue = queue
         self.sink = sink
-        self.gapNotice = gapNotice
+        self.droppedLinesNotice = droppedLinesNotice
     }
 
     /// Writes as much as is possible now; `now` is the time in nanoseconds.
@@ -50,15 +50,15 @@ final class LogWriter {
             } catch {
                 return self.fail(error.description, now: now)
             }
-            if !self.queue.isOpen { self.queue.opened() }
-            if self.hasFailed { self.resume() }
+            if !self.queue.isOpen { self.queue.recordOpened() }
+            if self.hasFailed { self.recoverPartialLine() }
         }
         var budget = Self.bytesPerStep
         while budget > 0 {
-            if self.written == self.chunk.count {
+            if self.writtenByteCount == self.chunk.count {
                 switch self.queue.next() {
-                case .write(let chunk): self.begin(chunk)
-                case .reportGap(let count): self.begin(self.gapNotice(count))
+                case .write(let chunk): self.startChunk(chunk)
+                case .reportGap(let count): self.startChunk(self.droppedLinesNotice(count))
                 case .close: return self.end()
                 case .idle: return .idle
                 }
@@ -71,24 +71,24 @@ final class LogWriter {
                 self.retryAt = now + Self.busyRetryDelay
                 return .backingOff(self.retryAt)
             case .rejected:
-                self.queue.droppedChunk(unwritten: self.unwrittenByteCount)
-                self.begin([])
+                self.queue.recordDroppedChunk(unwritten: self.unwrittenByteCount)
+                self.startChunk([])
             case .failed(let code):
-                return self.fail(LogFailure(subject: self.sink.failureSubject, errno: code).description, now: now)
+                return self.fail(LogFailure(subject: self.sink.writeErrorPrefix, errno: code).description, now: now)
             }
         }
         return .ready
     }
 
-    private var unwrittenByteCount: Int { self.chunk.count - self.written }
+    private var unwrittenByteCount: Int { self.chunk.count - self.writtenByteCount }
 
-    private func begin(_ chunk: [UInt8]) {
+    private func startChunk(_ chunk: [UInt8]) {
         self.chunk = chunk
-        self.written = 0
+        self.writtenByteCount = 0
     }
 
     private func end() -> Step {
-        self.begin([])
+        self.startChunk([])
         self.sink.close()
         return .finished
     }
@@ -100,10 +100,10 @@ final class LogWriter {
             self.needsLineEnd = false
         }
         let result = self.chunk.withUnsafeBytes { bytes in
-            self.sink.write(UnsafeRawBufferPointer(rebasing: bytes[self.written...]))
+            self.sink.write(UnsafeRawBufferPointer(rebasing: bytes[self.writtenByteCount...]))
         }
         if case .wrote(let count) = result {
-            self.written += count
+            self.writtenByteCount += count
             if count > 0 { self.queue.recordProgress(unwritten: self.unwrittenByteCount) }
         }
         return result
@@ -116,7 +116,7 @@ final class LogWriter {
         self.retryAt = now + Self.failureRetryDelay
         self.queue.recordFailure(errorMessage, unwritten: self.unwrittenByteCount)
         // If the log is closing, drop the unwritten lines instead of scheduling a retry.
-        guard !self.queue.isEnding else {
+        guard !self.queue.isClosing else {
             self.queue.end(dropsRest: true)
             return self.end()
         }
@@ -124,16 +124,16 @@ final class LogWriter {
     }
 
     /// Decides how to continue a partly written chunk after a failure.
-    private func resume() {
+    private func recoverPartialLine() {
         self.hasFailed = false
-        let lineStart = self.chunk[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
-        guard lineStart < self.written else { return }
-        switch self.sink.continuation() {
+        let lineStart = self.chunk[..<self.writtenByteCount].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+        guard lineStart < self.writtenByteCount else { return }
+        switch self.sink.partialLineRecovery() {
         case .rest: return
         case .rewrite: break
         case .rewriteOnNewLine: self.needsLineEnd = true
         }
-        self.written = lineStart
+        self.writtenByteCount = lineStart
     }
 
     private func reopen() {
@@ -144,11 +144,12 @@ final class LogWriter {
         do throws(LogFailure) {
             try self.sink.reopen()
             // Rewrite a partly written line in full to the new file.
-            self.written = self.chunk[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+            self.writtenByteCount =
+                self.chunk[..<self.writtenByteCount].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
             self.needsLineEnd = false
             self.hasFailed = false
             self.retryAt = 0
-            self.queue.opened()
+            self.queue.recordOpened()
         } catch {
             self.queue.reopenFailed("\(error); still writing to the previous file")
         }

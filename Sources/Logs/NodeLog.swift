@@ -13,14 +13,14 @@ package final class NodeLog: Sendable {
     /// The queue's size limit in bytes, which holds hours of messages even from a verbose node.
     private static let maxBytes = 1 << 20
 
-    package let recent = RecentLogMessages()
+    package let recentMessages = RecentLogMessages()
     private let counts = LogLossCounters()
     private let format: NodeLogMessage.Format
     private let standardError: LogOutput
-    private let messages: LogOutput
-    private let threshold = Mutex(Logger.Level.info)
+    private let mainOutput: LogOutput
+    private let minimumLevel = Mutex(Logger.Level.info)
     /// The maximum line length in bytes for the main log output.
-    private let maxLine: Int
+    private let maxLineLength: Int
     private let syslog = Mutex<Syslog?>(nil)
 
     /// A syslog server that gets the messages too.
@@ -28,7 +28,7 @@ package final class NodeLog: Sendable {
         var server: SyslogServer
         var output: LogOutput
         /// The maximum line length for the server, in bytes.
-        var maxLine: Int
+        var maxLineLength: Int
     }
 
     private convenience init() {
@@ -44,14 +44,14 @@ package final class NodeLog: Sendable {
         self.format = format
         let counts = self.counts
         func output(_ destination: LogOutput.Destination, _ format: NodeLogMessage.Format) -> LogOutput {
-            LogOutput(destination, maxBytes: Self.maxBytes, counts: counts) { Self.gapNotice($0, as: format) }
+            LogOutput(destination, maxBytes: Self.maxBytes, counts: counts) { Self.droppedLinesNotice($0, as: format) }
         }
         self.standardError = output(standardError, format == .journal ? .file : format)
-        self.messages = format == .journal ? output(.journal(journal), format) : self.standardError
-        self.maxLine = standardError.maxLine(nil)
+        self.mainOutput = format == .journal ? output(.journal(journal), format) : self.standardError
+        self.maxLineLength = standardError.maxLineLength(nil)
     }
 
-    private static func gapNotice(_ count: Int, as format: NodeLogMessage.Format) -> [UInt8] {
+    private static func droppedLinesNotice(_ count: Int, as format: NodeLogMessage.Format) -> [UInt8] {
         let message = NodeLogMessage(
             level: .warning,
             label: "apus",
@@ -64,8 +64,8 @@ package final class NodeLog: Sendable {
 
     /// The least severe level that is written; it applies to all loggers at once.
     package var level: Logger.Level {
-        get { self.threshold.withLock { $0 } }
-        set { self.threshold.withLock { $0 = newValue } }
+        get { self.minimumLevel.withLock { $0 } }
+        set { self.minimumLevel.withLock { $0 = newValue } }
     }
 
     /// Also sends messages to a syslog server.
@@ -81,16 +81,16 @@ package final class NodeLog: Sendable {
             let output =
                 kept
                 ?? LogOutput(destination, maxBytes: Self.maxBytes, counts: self.counts) {
-                    Self.gapNotice($0, as: .syslog)
+                    Self.droppedLinesNotice($0, as: .syslog)
                 }
-            return Syslog(server: server, output: output, maxLine: destination.maxLine(maxMessage))
+            return Syslog(server: server, output: output, maxLineLength: destination.maxLineLength(maxMessage))
         }
         // Messages queued for the former server are still sent.
         self.syslog.withLock { $0 = new }
     }
 
     /// The current write error of the main log output, if any.
-    var errorMessage: String? { self.messages.errorMessage }
+    var errorMessage: String? { self.mainOutput.errorMessage }
 
     /// Lines that were dropped so far.
     package var droppedLines: UInt64 { self.counts.current.chunks }
@@ -104,7 +104,7 @@ package final class NodeLog: Sendable {
 
     /// Waits until everything is written, or there has been no progress for a while.
     package func flush() async {
-        await self.messages.flush()
+        await self.mainOutput.flush()
         await self.syslog.withLock { $0?.output }?.flush()
         await self.standardError.flush()
     }
@@ -129,7 +129,7 @@ extension NodeLog {
         let label: String
         var metadata: Logger.Metadata = [:]
         /// This logger's level override, set by components that should log less than the rest of the node.
-        private var ownLevel: Logger.Level?
+        private var levelOverride: Logger.Level?
 
         init(nodeLog: NodeLog, label: String) {
             self.nodeLog = nodeLog
@@ -137,8 +137,8 @@ extension NodeLog {
         }
 
         var logLevel: Logger.Level {
-            get { max(self.ownLevel ?? .trace, self.nodeLog.level) }
-            set { self.ownLevel = newValue }
+            get { max(self.levelOverride ?? .trace, self.nodeLog.level) }
+            set { self.levelOverride = newValue }
         }
 
         subscript(metadataKey key: String) -> Logger.Metadata.Value? {
@@ -159,10 +159,10 @@ extension NodeLog {
                 text: event.message.description,
                 metadata: metadata
             )
-            self.nodeLog.recent.record(message)
-            self.nodeLog.messages.write(message.bytes(as: self.nodeLog.format, maxLine: self.nodeLog.maxLine))
+            self.nodeLog.recentMessages.record(message)
+            self.nodeLog.mainOutput.write(message.bytes(as: self.nodeLog.format, maxLine: self.nodeLog.maxLineLength))
             guard let syslog = self.nodeLog.syslog.withLock({ $0 }) else { return }
-            syslog.output.write(message.bytes(as: .syslog, maxLine: syslog.maxLine))
+            syslog.output.write(message.bytes(as: .syslog, maxLine: syslog.maxLineLength))
         }
     }
 }

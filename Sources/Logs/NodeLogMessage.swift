@@ -5,7 +5,7 @@ import Logging
 /// A diagnostic log message, which can be rendered in each log format.
 struct NodeLogMessage {
     /// The most bytes of a field's value in the journal; it accepts more, but no message of a node needs that.
-    private static let maxJournalValue = 4_096
+    private static let maxJournalValueSize = 4_096
 
     var level: Logger.Level
     var label: String
@@ -61,11 +61,11 @@ struct NodeLogMessage {
     // Example: 2026-12-22T13:00:00+0000 notice apus: node=lb-1 pool=web [Proxy] backend is up
     private var fileLine: String {
         let fields = self.sortedMetadata.map { " \($0.key)=\($0.value)" }.joined()
-        let time = Self.now(as: "%Y-%m-%dT%H:%M:%S%z")
+        let time = Self.formattedCurrentTime(as: "%Y-%m-%dT%H:%M:%S%z")
         return "\(time) \(self.level) \(self.label):\(fields) [\(self.source)] \(self.text)"
     }
 
-    private static func now(as format: String) -> String {
+    private static func formattedCurrentTime(as format: String) -> String {
         var seconds = time(nil)
         var parts = tm()
         localtime_r(&seconds, &parts)
@@ -84,7 +84,7 @@ struct NodeLogMessage {
     // Example: backend is down: status 500 pool=web backend=10.0.0.1:80 time=13:00:00
     private var terminalLine: String {
         let level = self.level >= .warning ? " level=\(self.level)" : ""
-        return "\(self.briefLine)\(level) time=\(Self.now(as: "%H:%M:%S"))"
+        return "\(self.briefLine)\(level) time=\(Self.formattedCurrentTime(as: "%H:%M:%S"))"
     }
 
     /// The message and its fields, without the time and node name.
@@ -113,11 +113,11 @@ struct NodeLogMessage {
     private var journalFields: [UInt8] {
         var other = self
         other.metadata["node"] = nil
-        let message = other.truncatedLine(Self.maxJournalValue, \.syslogLine)
+        let message = other.truncatedLine(Self.maxJournalValueSize, \.syslogLine)
         var fields = [("MESSAGE", message), ("PRIORITY", "\(self.priority)"), ("SYSLOG_IDENTIFIER", "apus")]
-        fields += self.sortedMetadata.map { (Self.fieldName($0.key), $0.value) }
+        fields += self.sortedMetadata.map { (Self.journalFieldName($0.key), $0.value) }
         return fields.flatMap { name, value in
-            Array("\(name)=\(TextSanitizer.sanitize(value, maxBytes: Self.maxJournalValue))\n".utf8)
+            Array("\(name)=\(TextSanitizer.sanitize(value, maxBytes: Self.maxJournalValueSize))\n".utf8)
         }
     }
 
@@ -134,7 +134,7 @@ struct NodeLogMessage {
     }
 
     /// The journal's name for a metadata key: capital letters, digits and underscores, 64 bytes at most.
-    private static func fieldName(_ key: String) -> String {
+    private static func journalFieldName(_ key: String) -> String {
         let letters = key.uppercased().unicodeScalars.map { scalar in
             ("A"..."Z").contains(scalar) || ("0"..."9").contains(scalar) ? Character(scalar) : "_"
         }

@@ -17,7 +17,7 @@ package final class RecentLogMessages: Sendable {
     /// The maximum length of a message in bytes.
     private static let maxSize = 512
     /// The least severe level that is kept; lower ones are for debugging.
-    private static let level = Logger.Level.notice
+    private static let minimumLevel = Logger.Level.notice
 
     private let messages = Mutex<[Message]>([])
 
@@ -26,7 +26,7 @@ package final class RecentLogMessages: Sendable {
 
     /// Keeps a message, if it is severe enough.
     func record(_ message: NodeLogMessage) {
-        guard message.level >= Self.level else { return }
+        guard message.level >= Self.minimumLevel else { return }
         // Remove client addresses, because recent messages can be read without an admin token.
         var message = message
         message.metadata["client"] = nil

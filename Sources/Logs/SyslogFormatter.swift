@@ -40,7 +40,7 @@ struct SyslogFormatter {
 
     /// Formats a log line, given without its line feed, as a syslog message.
     mutating func message(for line: some Collection<UInt8>) -> [UInt8] {
-        let (severity, text) = self.split(line)
+        let (severity, text) = self.splitSeverityPrefix(line)
         let message = Array(self.header(severity: severity).utf8) + text
         guard case .octetCounted = self.framing else { return message }
         return Array("\(message.count) ".utf8) + message
@@ -51,9 +51,9 @@ struct SyslogFormatter {
         let (tag, process) = (self.server.tag, getpid())
         let priority = "<\(self.server.facility * 8 + severity)>"
         return switch self.framing {
-        case .local: "\(priority)\(self.now(as: "%b %e %T")) \(tag)[\(process)]: "
+        case .local: "\(priority)\(self.formattedCurrentTime(as: "%b %e %T")) \(tag)[\(process)]: "
         case .datagram, .octetCounted:
-            "\(priority)1 \(self.now(as: "%Y-%m-%dT%TZ")) \(self.host) \(tag) \(process) - - "
+            "\(priority)1 \(self.formattedCurrentTime(as: "%Y-%m-%dT%TZ")) \(self.host) \(tag) \(process) - - "
         }
     }
 
@@ -63,7 +63,7 @@ struct SyslogFormatter {
         return form.header(severity: 7).utf8.count
     }
 
-    private func split<Line: Collection<UInt8>>(_ line: Line) -> (severity: Int, text: Line.SubSequence) {
+    private func splitSeverityPrefix<Line: Collection<UInt8>>(_ line: Line) -> (severity: Int, text: Line.SubSequence) {
         let start = Array(line.prefix(3))
         guard self.hasSeverities, start.count == 3, start[0] == UInt8(ascii: "<"), start[2] == UInt8(ascii: ">"),
             (UInt8(ascii: "0")...UInt8(ascii: "7")).contains(start[1])
@@ -74,7 +74,7 @@ struct SyslogFormatter {
     }
 
     /// The formatted time: local time for local sockets, otherwise UTC.
-    private mutating func now(as format: String) -> String {
+    private mutating func formattedCurrentTime(as format: String) -> String {
         var second = time(nil)
         if second == self.timestamp.second { return self.timestamp.text }
         var parts = tm()

@@ -36,7 +36,7 @@ final class SyslogHostResolver: Sendable {
             case let result?: return (result, false)
             }
         }
-        if begins { self.begin() }
+        if begins { self.startLookup() }
         return result
     }
 
@@ -57,7 +57,7 @@ final class SyslogHostResolver: Sendable {
         if status != 0 { self.isRefreshing.store(false, ordering: .relaxed) }
     }
 
-    private func begin() {
+    private func startLookup() {
         let status = DetachedThread.start {
             let result = self.resolve()
             self.state.withLock { $0 = result }

@@ -17,7 +17,7 @@ final class SyslogSink: LogSink {
     private var isConnecting = false
     /// The unsent bytes of a partly sent TCP message, and the length of the log line that it came from.
     private var unsentRemainder: (message: ArraySlice<UInt8>, line: Int)?
-    private var unconfirmed = UnconfirmedDatagrams()
+    private var unconfirmedDatagrams = UnconfirmedDatagrams()
 
     /// Creates a sink.
     ///
@@ -36,7 +36,7 @@ final class SyslogSink: LogSink {
             }
     }
 
-    var failureSubject: String {
+    var writeErrorPrefix: String {
         switch self.server.address {
         case .unix(let path): "cannot reach the syslog server at \(path)"
         case .udp(let host, let port), .tcp(let host, let port): "cannot reach the syslog server \(host):\(port)"
@@ -49,14 +49,14 @@ final class SyslogSink: LogSink {
 
     func open() throws(LogFailure) {
         guard self.socket < 0 else { return }
-        let addresses = try self.findServer()
+        let addresses = try self.resolveServerAddresses()
         if addresses != self.addresses { (self.addresses, self.addressIndex) = (addresses, 0) }
         self.triedAddressCount = 0
-        let code = self.openNext()
+        let code = self.connectToNextAddress()
         if code != 0 { throw LogFailure(subject: "cannot reach the syslog server", errno: code) }
     }
 
-    private func findServer() throws(LogFailure) -> [SocketAddressBytes] {
+    private func resolveServerAddresses() throws(LogFailure) -> [SocketAddressBytes] {
         if case .unix(let path) = self.server.address {
             guard let address = SocketAddressBytes(unixPath: path) else {
                 throw LogFailure(subject: "cannot reach the syslog server", errno: ENAMETOOLONG)
@@ -73,7 +73,7 @@ final class SyslogSink: LogSink {
     /// Opens a socket to the next untried address.
     ///
     /// Returns 0 or an errno.
-    private func openNext() -> CInt {
+    private func connectToNextAddress() -> CInt {
         var code = EHOSTUNREACH
         while self.triedAddressCount < self.addresses.count {
             code = self.open(self.addresses[self.addressIndex])
@@ -101,7 +101,7 @@ final class SyslogSink: LogSink {
         }
         self.socket = socket
         self.isConnecting = self.isStream
-        self.unconfirmed.begin()
+        self.unconfirmedDatagrams.restartForNewAddress()
         return 0
     }
 
@@ -133,21 +133,21 @@ final class SyslogSink: LogSink {
                 self.isStream ? self.sendOverTCP(line, length: length) : self.sendDatagram(line, length: length)
             guard case .failed(let code) = result else { return result }
             self.skipAddress()
-            guard self.openNext() == 0 else { return .failed(code) }
+            guard self.connectToNextAddress() == 0 else { return .failed(code) }
         }
     }
 
     private func sendDatagram(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
-        while let message = self.unconfirmed.next() {
+        while let message = self.unconfirmedDatagrams.nextToResend() {
             let code = self.send(message)
             if code == EAGAIN || code == ENOBUFS { return .busy }
             guard code == 0 || code == EMSGSIZE else { return .failed(code) }
-            self.unconfirmed.sent()
+            self.unconfirmedDatagrams.markSent()
         }
         let message = self.formatter.message(for: line)
         switch self.send(message) {
         case 0:
-            self.unconfirmed.record(message)
+            self.unconfirmedDatagrams.record(message)
             return .wrote(length)
         case EAGAIN, ENOBUFS: return .busy
         case EMSGSIZE: return .rejected
@@ -194,5 +194,5 @@ final class SyslogSink: LogSink {
     }
 
     /// A line counts as written only when its whole message was sent, so after a failure it is sent again.
-    func continuation() -> LineContinuation { .rewrite }
+    func partialLineRecovery() -> PartialLineRecovery { .rewrite }
 }

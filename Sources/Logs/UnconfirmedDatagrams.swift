@@ -8,20 +8,22 @@ struct UnconfirmedDatagrams {
     private var messages: [[UInt8]] = []
     /// The number of messages sent to the current address.
     private var sentCount = 0
-    private var since = ContinuousClock.now
+    private var confirmationStartTime = ContinuousClock.now
 
     /// Resets the send position, so that the stored datagrams are resent to a new server address.
-    mutating func begin() { (self.sentCount, self.since) = (0, .now) }
+    mutating func restartForNewAddress() { (self.sentCount, self.confirmationStartTime) = (0, .now) }
 
     /// The next message to send again.
-    func next() -> [UInt8]? { self.sentCount < self.messages.count ? self.messages[self.sentCount] : nil }
+    func nextToResend() -> [UInt8]? { self.sentCount < self.messages.count ? self.messages[self.sentCount] : nil }
 
-    mutating func sent() { self.sentCount += 1 }
+    mutating func markSent() { self.sentCount += 1 }
 
     /// Notes a message that was just sent for the first time.
     mutating func record(_ message: [UInt8]) {
         // Without an error for this long, the earlier messages are assumed delivered.
-        if .now - self.since > Self.confirmationDelay || self.messages.count >= Self.maxCount { self.messages = [] }
+        if .now - self.confirmationStartTime > Self.confirmationDelay || self.messages.count >= Self.maxCount {
+            self.messages = []
+        }
         self.messages.append(message)
         self.sentCount = self.messages.count
     }

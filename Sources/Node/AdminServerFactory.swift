@@ -23,7 +23,7 @@ struct AdminServerFactory {
     }
 
     /// Reads the token files again, and returns a closure that calls `use` and then activates the tokens.
-    func readTokens(after use: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
+    func prepareTokenReload(after use: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
         let (useTokens, useRolloutTokens) = (try self.tokens?.prepareReload(), try self.rolloutTokens?.prepareReload())
         return {
             use?()

@@ -3,7 +3,7 @@ import NIOConcurrencyHelpers
 /// Runs async operations one at a time in FIFO order.
 final class AsyncSerialQueue: Sendable {
     /// The maximum number of queued callers.
-    private static let maxWaiting = 64
+    private static let maxWaiters = 64
 
     private struct State {
         var isBusy = false
@@ -14,19 +14,19 @@ final class AsyncSerialQueue: Sendable {
 
     /// Runs `body` exclusively and returns its result, or nil if the queue is full.
     func run<Result: Sendable>(_ body: () async -> Result) async -> Result? {
-        guard await self.enter() else { return nil }
-        defer { self.leave() }
+        guard await self.acquire() else { return nil }
+        defer { self.release() }
         return await body()
     }
 
-    private func enter() async -> Bool {
+    private func acquire() async -> Bool {
         await withCheckedContinuation { continuation in
             let isIn: Bool? = self.state.withLockedValue { state in
                 guard state.isBusy else {
                     state.isBusy = true
                     return true
                 }
-                guard state.waiters.count < Self.maxWaiting else { return false }
+                guard state.waiters.count < Self.maxWaiters else { return false }
                 state.waiters.append(continuation)
                 return nil
             }
@@ -34,7 +34,7 @@ final class AsyncSerialQueue: Sendable {
         }
     }
 
-    private func leave() {
+    private func release() {
         let next = self.state.withLockedValue { state in
             if state.waiters.isEmpty {
                 state.isBusy = false

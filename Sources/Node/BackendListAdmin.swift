@@ -32,7 +32,7 @@ struct BackendListAdmin: Sendable {
         let subject = BackendOverride.Subject(pool: command.pool, backend: address.text, property: .presence)
         let isConfigured = configured.contains { $0.hasAddress(address) }
         let present = await self.activeOverrides().first { $0.subject == subject }?.value
-        let plan = BackendListPlan(command, address: address.text, isConfigured: isConfigured, current: present)
+        let plan = BackendOverrideAction(command, address: address.text, isConfigured: isConfigured, current: present)
         if case .setOverride(let value) = plan {
             let expiry = command.expires.map { WallClock.milliseconds &+ UInt64($0 / .milliseconds(1)) }
             guard await self.cluster.setOverride(subject, value: value, expiry: expiry) else {
@@ -93,7 +93,7 @@ extension BackendListOverrideReport {
             change: weight == nil ? .removed : .added,
             weight: weight,
             origin: backendOverride.origin,
-            expiresSeconds: backendOverride.expiry.map { Double($0 > now ? $0 - now : 0) / 1_000 }
+            secondsUntilExpiry: backendOverride.expiry.map { Double($0 > now ? $0 - now : 0) / 1_000 }
         )
     }
 }

@@ -18,9 +18,11 @@ extension Configuration {
         var configuration = self
         for index in self.listeners.indices
         where self.listeners[index].socket == nil && self.listeners[index].sessions == nil {
-            configuration.listeners[index].socket = host.socket(at: self.listeners[index].address)
+            configuration.listeners[index].socket = host.systemdSocketName(at: self.listeners[index].address)
         }
-        if let health, health.socket == nil { configuration.health?.socket = host.socket(at: health.address) }
+        if let health, health.socket == nil {
+            configuration.health?.socket = host.systemdSocketName(at: health.address)
+        }
         return configuration
     }
 }

@@ -25,7 +25,7 @@ final class ConfigurationReloader: Sendable {
     private let readiness: Readiness
     private let logger: Logger
     private let load: @Sendable () throws(InvalidConfigurationError) -> Configuration
-    private let readKeys: @Sendable () throws -> @Sendable () -> Void
+    private let prepareKeyReload: @Sendable () throws -> @Sendable () -> Void
     private let current: NIOLockedValueBox<MergedConfiguration>
     /// The configuration errors from Docker and Kubernetes, shared with the admin API reports.
     private let sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>
@@ -46,14 +46,14 @@ final class ConfigurationReloader: Sendable {
         sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>,
         logger: Logger,
         load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration,
-        readKeys: @escaping @Sendable () throws -> @Sendable () -> Void
+        prepareKeyReload: @escaping @Sendable () throws -> @Sendable () -> Void
     ) {
         self.proxy = proxy
         self.discovery = discovery
         self.readiness = readiness
         self.logger = logger
         self.load = load
-        self.readKeys = readKeys
+        self.prepareKeyReload = prepareKeyReload
         self.current = NIOLockedValueBox(configuration)
         self.sourceErrors = sourceErrors
         self.logErrors(configuration.sourceErrors, known: [])
@@ -155,7 +155,7 @@ final class ConfigurationReloader: Sendable {
                 fixed.map { "error: \($0): cannot change in a running node; restart the node" }
             )
         }
-        let useKeys = try self.readKeys()
+        let useKeys = try self.prepareKeyReload()
         let useAccessLog = try await self.proxy.openAccessLog(for: configuration)
         let failure = try await self.activate(next, cause: .file)
         useKeys()

@@ -12,14 +12,14 @@ struct ContainerService: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while !Task.isCancelled {
-                if let docker = self.reloader.dockerSource { await self.follow(docker) }
+                if let docker = self.reloader.dockerSource { await self.watchContainers(docker) }
                 guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
             }
         }
     }
 
     /// Applies container changes until the configured Docker endpoint changes or its stream ends.
-    private func follow(_ docker: DockerSource) async {
+    private func watchContainers(_ docker: DockerSource) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 for await state in self.source(docker) { await self.reloader.update(state, of: docker) }

@@ -16,7 +16,7 @@ struct IngressService: Service {
         guard let controller = part.ingressController else { return nil }
         self.controller = controller
         var node = IngressController.NodeCallbacks(
-            name: part.name,
+            memberName: part.name,
             fileConfiguration: { reload.fileConfiguration },
             supplyBackendLists: { discovery.supply($0) },
             apply: { await reload.update(ingresses: $0) },
@@ -50,7 +50,7 @@ extension Node {
             }
         )
         return configuration.kubernetes.map {
-            IngressController($0, server: self.kubernetesClient(of: $0), validators: checks)
+            IngressController($0, apiClient: self.kubernetesClient(of: $0), validators: checks)
         }
     }
 

@@ -23,13 +23,14 @@ enum Metrics {
             pool.backends.map { (labels + [Label("backend", $0.name)], $0) }
         }
         return MetricFamily.all(self.node, [([], report)]) + MetricFamily.all(self.listeners, listeners)
-            + MetricFamily.all(self.routes, self.routes(listeners)) + MetricFamily.all(self.pools, pools)
-            + MetricFamily.all(self.backends, backends) + self.counts(report.pools)
-            + MetricFamily.all(self.certificatesInUse, self.certificates(report))
+            + MetricFamily.all(self.routes, self.labeledRoutes(listeners)) + MetricFamily.all(self.pools, pools)
+            + MetricFamily.all(self.backends, backends) + self.backendCounterFamilies(report.pools)
+            + MetricFamily.all(self.certificatesInUse, self.labeledCertificates(report))
             + MetricFamily.all(self.tlsListenerMetrics, listeners)
-            + MetricFamily.all(self.streams, self.streams(listeners))
-            + MetricFamily.all(self.datagrams, self.datagrams(listeners))
-            + MetricFamily.all(self.spans, [([], report)]) + MetricFamily.all(self.sources, self.sources(pools))
+            + MetricFamily.all(self.streams, self.labeledTCPStats(listeners))
+            + MetricFamily.all(self.datagrams, self.labeledUDPStats(listeners))
+            + MetricFamily.all(self.spanMetrics, [([], report)])
+            + MetricFamily.all(self.sources, self.labeledDiscoverySources(pools))
             + MetricFamily.all(self.acmeCertificateMetrics, certificates.map { ([Label("name", $0.name)], $0) })
             + (cluster.map { self.families($0) } ?? [])
     }
@@ -52,7 +53,7 @@ enum Metrics {
         ) { $0.regexesOverBudget },
     ]
 
-    private static let spans: [Metric<NodeReport>] = [
+    private static let spanMetrics: [Metric<NodeReport>] = [
         .counter("apus_spans_exported_total", "Spans accepted by a collector.") { $0.exportedSpans },
         .counter("apus_spans_lost_total", "Spans that were not exported, by reason.", by: "reason") { $0.lostSpans },
     ]
@@ -61,15 +62,17 @@ enum Metrics {
 
     private static let bans: [Metric<BanService>] = [
         .gauge("apus_bans", "Active bans and operator-set rate limits.") { $0.activeBanCount },
-        .counter("apus_bans_made_total", "Bans created by rules on this node.") { $0.banTable.createdCount },
+        .counter("apus_bans_made_total", "Bans created by rules on this node.") { $0.banTable.createdBanCount },
     ]
 
     // MARK: Listeners
 
     private static let listeners: [Metric<ListenerReport>] = [
         .gauge("apus_listener_connections", "Client connections and UDP sessions open.") { $0.connections },
-        .gauge("apus_listener_tunnels", "Upgraded client connections, such as WebSockets.") { $0.tunnels },
-        .counter("apus_listener_accepted_total", "Client connections and UDP sessions accepted.") { $0.accepted },
+        .gauge("apus_listener_tunnels", "Upgraded client connections, such as WebSockets.") { $0.openTunnels },
+        .counter("apus_listener_accepted_total", "Client connections and UDP sessions accepted.") {
+            $0.acceptedConnections
+        },
         .counter("apus_listener_accept_failures_total", "Failures to accept a connection.") { $0.acceptFailures },
         .counter(
             "apus_listener_errors_total",
@@ -79,7 +82,7 @@ enum Metrics {
         .counter("apus_listener_requests_total", "Requests, by HTTP version.", by: "version") {
             Dictionary(($0.versions ?? []).map { ($0.version, $0.requests) }, uniquingKeysWith: +)
         },
-        .counter("apus_quic_packets_total", "QUIC packets, by outcome.", by: "outcome") { $0.packets },
+        .counter("apus_quic_packets_total", "QUIC packets, by outcome.", by: "outcome") { $0.http3PacketsByOutcome },
         .counter("apus_listener_answers_total", "Route redirects and fixed responses, by status code.", by: "code") {
             $0.localResponses
         },
@@ -92,7 +95,7 @@ enum Metrics {
     ]
 
     /// Labels routes by position and match condition, because they have no names.
-    private static func routes(_ listeners: [([Label], ListenerReport)]) -> [([Label], RouteReport)] {
+    private static func labeledRoutes(_ listeners: [([Label], ListenerReport)]) -> [([Label], RouteReport)] {
         listeners.flatMap { labels, listener in
             listener.routes.enumerated().map { index, route in
                 (labels + [Label("route", "\(index + 1)"), Label("match", route.match)], route)
@@ -106,7 +109,7 @@ enum Metrics {
             "Expiry time of a CA's certificate revocation list, in Unix seconds.",
             by: "authority"
         ) { $0.crlExpiries },
-        .counter("apus_tls_handshakes_total", "Completed client TLS handshakes.") { $0.handshakes },
+        .counter("apus_tls_handshakes_total", "Completed client TLS handshakes.") { $0.completedTLSHandshakes },
         .counter(
             "apus_tls_handshake_failures_total",
             "Failed client TLS handshakes, by reason.",
@@ -119,11 +122,12 @@ enum Metrics {
         .counter("apus_stream_begun_total", "Backend connections opened by TCP listeners.") { $0.total },
         // In OpenMetrics this name collides with that of the gauge.
         .counter("apus_stream_connections_total", "Old name of apus_stream_begun_total.") { $0.total },
-        .counter("apus_stream_received_bytes_total", "Bytes forwarded from clients to backends.") { $0.received },
-        .counter("apus_stream_sent_bytes_total", "Bytes forwarded from backends to clients.") { $0.sent },
+        .counter("apus_stream_received_bytes_total", "Bytes forwarded from clients to backends.") { $0.bytesReceived },
+        .counter("apus_stream_sent_bytes_total", "Bytes forwarded from backends to clients.") { $0.bytesSent },
     ]
 
-    private static func streams(_ listeners: [([Label], ListenerReport)]) -> [([Label], ListenerReport.Streams)] {
+    private static func labeledTCPStats(_ listeners: [([Label], ListenerReport)]) -> [([Label], ListenerReport.Streams)]
+    {
         listeners.flatMap { labels, listener in
             listener.streams.map { (labels + [Label("pool", $0.pool), Label("backend", $0.backend)], $0) }
         }
@@ -142,7 +146,9 @@ enum Metrics {
         },
     ]
 
-    private static func datagrams(_ listeners: [([Label], ListenerReport)]) -> [([Label], ListenerReport.Datagrams)] {
+    private static func labeledUDPStats(_ listeners: [([Label], ListenerReport)]) -> [(
+        [Label], ListenerReport.Datagrams
+    )] {
         listeners.compactMap { labels, listener in listener.datagrams.map { (labels, $0) } }
     }
 
@@ -165,7 +171,7 @@ enum Metrics {
             $0.stickyOutcomes
         },
         .counter("apus_mirrored_requests_total", "Requests mirrored to this pool.") { $0.mirroredRequests },
-        .counter("apus_mirrored_requests_dropped_total", "Mirrored requests dropped.") { $0.mirrorsDropped },
+        .counter("apus_mirrored_requests_dropped_total", "Mirrored requests dropped.") { $0.droppedMirrorRequests },
         .counter("apus_retries_refused_total", "Retries denied by the pool's budget or limit.") {
             $0.retriesRejected
         },
@@ -181,7 +187,7 @@ enum Metrics {
         .counter("apus_source_failures_total", "Failed backend list lookups.") { $0.failures },
     ]
 
-    private static func sources(_ pools: [([Label], PoolReport)]) -> [([Label], PoolReport.Source)] {
+    private static func labeledDiscoverySources(_ pools: [([Label], PoolReport)]) -> [([Label], PoolReport.Source)] {
         pools.flatMap { labels, pool in
             (pool.sources ?? []).map { (labels + [Label("kind", $0.kind), Label("name", $0.name)], $0) }
         }
@@ -204,7 +210,9 @@ enum Metrics {
         .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
         .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
         .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
-        .counter("apus_backend_connect_failures_total", "Failed connection attempts to the backend.") { $0.connectFailures },
+        .counter("apus_backend_connect_failures_total", "Failed connection attempts to the backend.") {
+            $0.connectFailures
+        },
         .counter("apus_backend_retries_total", "Requests retried after failing on this backend.") { $0.retries },
         .counter("apus_backend_ejections_total", "Ejections by passive health checks.") { $0.ejections },
         .counter("apus_backend_check_successes_total", "Health checks that succeeded.") { $0.checkSuccesses },
@@ -214,10 +222,10 @@ enum Metrics {
     /// Returns the per-backend counters.
     ///
     /// Removed backends are included, so that sums over a pool never decrease.
-    private static func counts(_ pools: [PoolReport]) -> [MetricFamily] {
+    private static func backendCounterFamilies(_ pools: [PoolReport]) -> [MetricFamily] {
         let former = PoolReport.removedBackendsLabel
         let records = pools.flatMap { pool in
-            (pool.backends.map { ($0.name, $0.counts) } + [(former, pool.removedCounts)]).map { name, counts in
+            (pool.backends.map { ($0.name, $0.counts) } + [(former, pool.removedBackendCounts)]).map { name, counts in
                 ([Label("pool", pool.name), Label("backend", name)], counts)
             }
         }
@@ -238,7 +246,7 @@ enum Metrics {
     ]
 
     /// Reports each certificate file once per listener or pool, even if it is configured for several names.
-    private static func certificates(_ report: NodeReport) -> [([Label], CertificateInUse)] {
+    private static func labeledCertificates(_ report: NodeReport) -> [([Label], CertificateInUse)] {
         var known: Set<[String]> = []
         return report.certificates.filter { known.insert([$0.user, $0.file]).inserted }.map { certificate in
             let user = certificate.user.split(separator: " ", maxSplits: 1).map(String.init)
@@ -273,7 +281,7 @@ enum Metrics {
         }
         return MetricFamily.all(self.members, [([], report)])
             + MetricFamily.all(self.memberAgeMetrics, others.map { ([Label("member", $0.identity.name)], $0) })
-            + MetricFamily.all(self.traffic, traffic) + MetricFamily.all(self.overrides, [([], report)])
+            + MetricFamily.all(self.gossipTrafficMetrics, traffic) + MetricFamily.all(self.overrides, [([], report)])
     }
 
     private static let members: [Metric<ClusterReport>] = [
@@ -307,7 +315,7 @@ enum Metrics {
         }
     ]
 
-    private static let traffic: [Metric<TrafficCount>] = [
+    private static let gossipTrafficMetrics: [Metric<TrafficCount>] = [
         .counter("apus_cluster_packets_total", "Gossip packets and frames, by outcome.") { Int(clamping: $0.packets) },
         .counter("apus_cluster_bytes_total", "Bytes of gossip packets and frames.") { Int(clamping: $0.bytes) },
     ]

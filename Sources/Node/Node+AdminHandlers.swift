@@ -52,7 +52,7 @@ extension Node {
             override: { await Self.applyOverride($0, proxy: proxy, discovery: discovery, cluster: overrides) },
             setNodeDrain: { Self.drain($0, readiness) },
             forgetMember: { await Self.forgetMember($0, cluster: cluster) },
-            checkMembers: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
+            checkConnectivity: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
             backendListOverrides: { await listed.report() },
             changeBackendList: { await listed.execute($0) },
             overrides: { await overrideAdmin.report() },

@@ -11,7 +11,7 @@ import ServiceLifecycle
 
 extension Node {
     /// Creates the ACME certificate manager, which shares certificates only if cluster traffic is encrypted.
-    static func makeCertificates(
+    static func makeCertificateManager(
         _ part: ClusterContext,
         _ proxy: ProxyServer,
         _ readiness: Readiness,
@@ -26,12 +26,12 @@ extension Node {
         let isShared = if case .keyFile? = security { true } else { false }
         return CertificateManager(
             name: part.name,
-            isShared: isShared,
+            isSharedWithCluster: isShared,
             directory: part.configuration.node.stateDirectory,
             issued: proxy.issuedCertificates,
             listeners: { proxy.tlsListeners },
             readiness: readiness,
-            resolveCNAME: { await lookup.alias(of: $0) },
+            resolveCNAME: { await lookup.cnameTarget(of: $0) },
             eventLoop: eventLoop,
             logger: logger
         )
@@ -73,9 +73,9 @@ extension CertificateReport {
         self.init(
             name: status.name,
             issuer: status.issuer,
-            expiresSeconds: status.notAfter.map { $0 - now },
-            renewalSeconds: status.nextOrderAt.map { max(0, $0 - now) },
-            orderedBy: status.orderedBy,
+            secondsUntilExpiry: status.notAfter.map { $0 - now },
+            secondsUntilRenewal: status.nextOrderAt.map { max(0, $0 - now) },
+            orderingMember: status.orderingMember,
             failures: status.failures,
             error: status.error,
             challengeType: status.challengeType

@@ -29,7 +29,7 @@ extension Node {
         init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingressController = Node.ingressController(for: configuration)
-            self.rpc = MemberRPC(node: name, hasKey: configuration.sharesSecrets)
+            self.rpc = MemberRPC(node: name, hasClusterKey: configuration.sharesSecrets)
         }
     }
 
@@ -75,7 +75,7 @@ extension Node {
                 certificates.apply(view)
                 rpc.apply(view)
             }
-            hooks.onCertificateDigest = { certificates.announced($1, by: $0) }
+            hooks.onCertificateDigest = { certificates.didReceiveDigest($1, by: $0) }
             hooks.certificates = { certificates.respond($0, of: $1) }
             hooks.localLookupResult = { discovery.lookupResult(for: $0) }
             let ingresses = part.configuration.sharesSecrets ? part.ingressController : nil
@@ -88,11 +88,11 @@ extension Node {
             hooks.onMemberGone = { dataPlane.forget($0) }
             hooks.onJoined = {
                 readiness.markClusterJoined()
-                certificates.joined()
+                certificates.didJoinCluster()
             }
             hooks.onNoPeersFound = {
                 readiness.markClusterUnreachable()
-                certificates.joined()
+                certificates.didJoinCluster()
             }
             hooks.onRenamed = { readiness.recordConflictName($0) }
             hooks.sampleLoad = { dataPlane.makeLoadReport(at: $0) }
@@ -180,7 +180,7 @@ extension Configuration.Cluster.Security {
 
 extension CertificateManager {
     fileprivate func apply(_ view: ClusterView) {
-        guard self.isShared else { return }
+        guard self.isSharedWithCluster else { return }
         let others = view.liveMembers.filter { member in
             member.identity.name != view.local.name && member.protocolNumber ?? 0 >= GossipProtocol.certificates
         }
@@ -191,7 +191,7 @@ extension CertificateManager {
 extension ClusterService {
     /// Reads `cluster.key_file` again, and returns a closure that activates its gossip encryption keys.
     func prepareKeyReload() throws -> @Sendable () -> Void {
-        let ring = try self.readKeys()
+        let ring = try self.readKeyFile()
         return { if let ring { self.replaceKeys(ring) } }
     }
 }

@@ -30,7 +30,7 @@ extension ConnectivityReport {
             members: findings.members.map { member in
                 Member(
                     name: member.name,
-                    address: member.addressText,
+                    address: member.displayAddress,
                     isAlive: member.isLive,
                     response: ResponseStatus(rawValue: member.status.rawValue) ?? .unresponsive
                 )

@@ -9,7 +9,7 @@ import Proxy
 
 extension Node {
     /// Returns the source of sticky cookie keys: a pool's `key_file`, or else the node's keys.
-    static func stickyKeys(beside shared: @escaping QUICSharedState.KeySource) -> StickyKeyLoader {
+    static func makeStickyKeyLoader(beside shared: @escaping QUICSharedState.KeySource) -> StickyKeyLoader {
         { configuration in
             var keys: [String: KeyRing] = [:]
             for pool in configuration.pools {
@@ -24,11 +24,11 @@ extension Node {
     ///
     /// They come from the cluster's key file, or else from a file generated in the state directory so that they survive
     /// a restart. Instances that share the directory share the file.
-    static func sharedKeys(logger: Logger) -> QUICSharedState.KeySource {
+    static func makeSharedKeySource(logger: Logger) -> QUICSharedState.KeySource {
         let ephemeral = NIOLockedValueBox<KeyRing?>(nil)
         return { configuration in
             if case .keyFile(let path)? = configuration.cluster?.security { return try KeyFile.read(at: path) }
-            return try Self.localKeys(configuration, ephemeral: ephemeral, logger: logger)
+            return try Self.loadOrCreateLocalKeys(configuration, ephemeral: ephemeral, logger: logger)
         }
     }
 
@@ -61,7 +61,7 @@ extension Node {
     /// Loads or creates the key file in the state directory.
     ///
     /// Falls back to an in-memory key if that fails.
-    private static func localKeys(
+    private static func loadOrCreateLocalKeys(
         _ configuration: Configuration,
         ephemeral: NIOLockedValueBox<KeyRing?>,
         logger: Logger
@@ -72,7 +72,7 @@ extension Node {
             return try KeyFile.readOrCreate(at: path, using: &generator)
         } catch {
             // An existing file without a valid key must be fixed by the operator.
-            guard error.isUnusable else { throw error }
+            guard error.isInaccessible else { throw error }
             if let ring = ephemeral.withLockedValue({ $0 }) { return ring }
             let reasons: Logger.Metadata = ["reason": "\(error)"]
             logger.warning("cannot persist the sticky cookie key: sessions end on restart", metadata: reasons)
@@ -86,7 +86,7 @@ extension Node {
 
 extension KeyFileError {
     /// Whether the file could not be read or created.
-    fileprivate var isUnusable: Bool {
+    fileprivate var isInaccessible: Bool {
         self.issues.contains { failure in
             switch failure.problem {
             case .unreadable, .notRegularFile: true

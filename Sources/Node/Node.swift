@@ -57,10 +57,11 @@ package final class Node: Sendable {
         adding first: SourceState? = nil,
         watching containers: @escaping ContainerSource = Node.noContainers,
         sharing shared: SharedConfiguration? = nil,
-        reading load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration = Node.noFile
+        reading load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration = Node
+            .failingConfigurationLoader
     ) throws {
         self.name = Self.name(configuration.node.name, instance: instance)
-        let logger = logger.naming(node: self.name)
+        let logger = logger.withNodeMetadata(node: self.name)
         let inherited = try InheritedSockets.take()
         let merged = MergedConfiguration(configuration.assigningSockets(inherited), first)
         let configuration = merged.effective
@@ -77,7 +78,7 @@ package final class Node: Sendable {
         let observer = StatisticsSampler(of: proxy)
         (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
         self.overrideCleanup = OverrideCleanupService(discovery: discovery, logger: logger)
-        self.certificates = Self.makeCertificates(part, proxy, readiness, lookup, controlLoop)
+        self.certificates = Self.makeCertificateManager(part, proxy, readiness, lookup, controlLoop)
         self.cluster = try Self.makeCluster(
             part,
             proxy: proxy,
@@ -99,7 +100,7 @@ package final class Node: Sendable {
             sourceErrors: observer.sourceErrors,
             logger: logger,
             load: { () throws(InvalidConfigurationError) in try load().assigningSockets(inherited) }
-        ) { try operators.readTokens(after: cluster?.prepareKeyReload()) }
+        ) { try operators.prepareTokenReload(after: cluster?.prepareKeyReload()) }
         self.containerService = ContainerService(source: containers, reloader: self.reloader)
         self.ingressService = IngressService(part, reload: self.reloader, discovery: discovery, cluster: cluster)
         let check = shared.map { RolloutValidator(load: $0.load, inherited: inherited, lookup: lookup) }
@@ -127,7 +128,7 @@ package final class Node: Sendable {
         _ inherited: [InheritedSocket],
         logger: Logger
     ) throws -> ProxyServer {
-        let keys = self.sharedKeys(logger: logger)
+        let keys = self.makeSharedKeySource(logger: logger)
         return try ProxyServer(
             configuration: discovery.applyWithoutLookups(configuration),
             nodeName: name,
@@ -135,7 +136,7 @@ package final class Node: Sendable {
             controlLoop: controlLoop,
             logger: logger,
             inheritedSockets: inherited,
-            stickyKeys: self.stickyKeys(beside: keys),
+            stickyKeys: self.makeStickyKeyLoader(beside: keys),
             quic: QUICSharedState(node: name, host: configuration.node.host ?? self.hostName(), keys: keys),
             version: BuildInfo.version,
             failedToConnect: { discovery.recordConnectFailure(pool: $0, backend: $1) },
@@ -144,7 +145,7 @@ package final class Node: Sendable {
     }
 
     /// The default loader, which fails because there is no file to reload.
-    @Sendable package static func noFile() throws(InvalidConfigurationError) -> Configuration {
+    @Sendable package static func failingConfigurationLoader() throws(InvalidConfigurationError) -> Configuration {
         throw InvalidConfigurationError(["error: this node has no configuration file"])
     }
 
@@ -166,7 +167,7 @@ package final class Node: Sendable {
         await self.certificates.restore(self.reloader.acmeSettings)
         await self.sharedServices.restore()
         if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
-        if handlesSignals { await SecondInterrupt.watch() }
+        if handlesSignals { await ForceQuitHandler.install() }
         // Services shut down in reverse order, so the endpoints stay up until the data plane is drained.
         let signals: [any Service] =
             handlesSignals ? [ReloadSignalService(reloader: self.reloader), LogRotationService(proxy: self.proxy)] : []
@@ -339,7 +340,7 @@ struct MissingHealthSocketError: Error, CustomStringConvertible {
 }
 
 extension Logger {
-    fileprivate func naming(node name: String) -> Logger {
+    fileprivate func withNodeMetadata(node name: String) -> Logger {
         var logger = self
         logger[metadataKey: "node"] = "\(name)"
         return logger

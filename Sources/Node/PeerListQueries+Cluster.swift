@@ -43,7 +43,7 @@ extension Discovery {
             }
         case .backends:
             self.backends { $0.lookupKey == question.name }
-                .map { PeerLookupResult(age: $0.age, text: BackendListEntry.text(of: $0.values)) }
+                .map { PeerLookupResult(age: $0.age, text: BackendListEntry.serializedYAML(of: $0.values)) }
         }
     }
 }

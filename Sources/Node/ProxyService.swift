@@ -14,15 +14,15 @@ struct ProxyService: Service {
     /// The interval between status updates for `systemctl status`.
     private static let statusInterval = Duration.seconds(5)
     /// The stop timeout extension requested from systemd during shutdown, renewed after half of it.
-    private static let timeoutExtension = Duration.seconds(10)
+    private static let systemdStopTimeoutExtension = Duration.seconds(10)
     /// The maximum time an access log line stays buffered.
-    private static let accessLogInterval = Duration.milliseconds(250)
+    private static let accessLogFlushInterval = Duration.milliseconds(250)
     /// The interval for checking that the access log is writable.
     private static let accessLogCheckInterval = Duration.seconds(1)
     /// The maximum time a finished span stays buffered while the collector is accepting spans.
-    private static let spanInterval = Duration.seconds(1)
+    private static let spanExportInterval = Duration.seconds(1)
     /// The interval for checking certificate files.
-    private static let certificateInterval = Duration.seconds(2)
+    private static let certificateCheckInterval = Duration.seconds(2)
     /// The interval for checking memory use and connection counts.
     private static let capacityCheckInterval = Duration.seconds(1)
 
@@ -46,26 +46,30 @@ struct ProxyService: Service {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.serve() }
             group.addTask { await self.runPeriodically(Self.effectiveHeartbeatInterval) { await self.heartbeat() } }
-            group.addTask { await self.runPeriodically(Self.statusInterval) { await self.reportStatus() } }
-            group.addTask { await self.runPeriodically(Self.accessLogInterval) { self.proxy.flushAccessLogs() } }
+            group.addTask { await self.runPeriodically(Self.statusInterval) { await self.reportStatusToSystemd() } }
+            group.addTask { await self.runPeriodically(Self.accessLogFlushInterval) { self.proxy.flushAccessLogs() } }
             group.addTask {
                 await self.runPeriodically(Self.accessLogCheckInterval) { self.proxy.reportAccessLogProblems() }
             }
-            group.addTask { await self.runPeriodically(Self.spanInterval) { self.proxy.exportSpans() } }
+            group.addTask { await self.runPeriodically(Self.spanExportInterval) { self.proxy.exportSpans() } }
             group.addTask { await self.discovery.run { await self.reloader.applyBackendChanges() } }
             group.addTask {
                 await self.runPeriodically(Self.capacityCheckInterval) { await self.proxy.checkOverload() }
             }
             group.addTask { await self.runPeriodically(HeapTrimmer.interval) { await memory.trimIfNeeded() } }
             group.addTask {
-                await self.runPeriodically(Self.certificateInterval) { await self.proxy.refreshCertificates() }
+                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshCertificates() }
             }
             group.addTask {
-                await self.runPeriodically(Self.certificateInterval) { await self.proxy.reloadAuthFiles() }
+                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.reloadAuthFiles() }
             }
-            group.addTask { await self.runPeriodically(Self.certificateInterval) { await self.proxy.refreshMaps() } }
             group.addTask {
-                await self.runPeriodically(Self.certificateInterval, immediately: true) { await self.proxy.fetchKeys() }
+                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshMaps() }
+            }
+            group.addTask {
+                await self.runPeriodically(Self.certificateCheckInterval, immediately: true) {
+                    await self.proxy.fetchKeys()
+                }
             }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
@@ -105,8 +109,8 @@ struct ProxyService: Service {
         ServiceManager.pingWatchdog()
     }
 
-    private func reportStatus() async {
-        ServiceManager.status(await self.statusLine())
+    private func reportStatusToSystemd() async {
+        ServiceManager.notifyStatus(await self.statusLine())
     }
 
     private func statusLine() async -> String {
@@ -127,8 +131,8 @@ struct ProxyService: Service {
         let left =
             await withTaskGroup(of: Int?.self) { group in
                 group.addTask {
-                    await self.runPeriodically(Self.timeoutExtension / 2, immediately: true) {
-                        ServiceManager.extendTimeout(by: Self.timeoutExtension)
+                    await self.runPeriodically(Self.systemdStopTimeoutExtension / 2, immediately: true) {
+                        ServiceManager.extendTimeout(by: Self.systemdStopTimeoutExtension)
                     }
                     return nil
                 }

@@ -13,7 +13,7 @@ extension Readiness {
         HostReadinessReport(
             instance: name,
             local: self.report,
-            siblings: Dictionary(self.siblings.map { ($0.name, $0.check) }) { first, _ in first }
+            siblings: Dictionary(self.siblings.map { ($0.name, $0.readinessCheck) }) { first, _ in first }
         )
     }
 
@@ -32,7 +32,7 @@ extension Readiness {
 
 extension Sibling {
     /// The instance's readiness, with the reason if it is not ready.
-    var check: ReadinessReport.Check {
+    var readinessCheck: ReadinessReport.Check {
         let tenths = Int(self.age / .milliseconds(100))
         if self.isStale { return .init(ok: false, detail: "silent for \(tenths / 10).\(tenths % 10) s") }
         guard self.isAlive else { return .init(ok: false, detail: "suspected to be dead") }

@@ -10,7 +10,7 @@ final class Readiness: Sendable {
     /// The time after which the node is ready even without initial health results or backend lists.
     ///
     /// It may then respond with 503, but a layer 4 load balancer with no ready node could do no better.
-    static let firstResultsDeadline = Duration.seconds(10)
+    static let startupTimeout = Duration.seconds(10)
     /// A heartbeat older than this means that an event loop hangs.
     static let maxHeartbeatAge = Duration.seconds(10)
 
@@ -25,13 +25,13 @@ final class Readiness: Sendable {
         /// Whether the cluster's state cannot be pulled because no member responds.
         var isClusterUnreachable = false
         /// The node's replacement name after a name conflict, if any.
-        var conflictName: String?
+        var nameAfterConflict: String?
         /// Whether this node has synced certificates from the other members.
-        var areCertificatesKnown = false
+        var areCertificatesSynced = false
         /// The domain names that have no certificate yet, or nil if ACME is not used.
-        var pendingNames: [String]?
+        var domainsWithoutCertificate: [String]?
         /// The domain names whose last ACME order failed.
-        var failingNames: [String] = []
+        var domainsWithFailedOrder: [String] = []
         /// Whether the node has ever served the rolled-out configuration.
         ///
         /// Nil if its host does not use rollouts.
@@ -46,7 +46,7 @@ final class Readiness: Sendable {
     ///
     /// Nil on a standalone node.
     private let joinTimeout: Duration?
-    private let unreadLists: @Sendable () -> [String]?
+    private let unloadedBackendLists: @Sendable () -> [String]?
     private let ingressController: IngressController?
     private let state = NIOLockedValueBox(State())
 
@@ -55,12 +55,12 @@ final class Readiness: Sendable {
     /// - Parameters:
     ///   - proxy: The data plane.
     ///   - part: Determines whether to wait for the cluster's state and for Kubernetes objects.
-    ///   - unreadLists: Returns the backend lists that were never loaded, or nil if no pool uses any.
-    init(proxy: ProxyServer, _ part: Node.ClusterContext, unreadLists: @escaping @Sendable () -> [String]?) {
+    ///   - unloadedBackendLists: Returns the backend lists that were never loaded, or nil if no pool uses any.
+    init(proxy: ProxyServer, _ part: Node.ClusterContext, unloadedBackendLists: @escaping @Sendable () -> [String]?) {
         self.ingressController = part.ingressController
         self.proxy = proxy
         self.joinTimeout = part.configuration.cluster?.joinTimeout
-        self.unreadLists = unreadLists
+        self.unloadedBackendLists = unloadedBackendLists
     }
 
     /// Records that the cluster's state was pulled, or that there is no member to pull it from.
@@ -75,17 +75,17 @@ final class Readiness: Sendable {
 
     /// Records the name that this node took after a name conflict.
     func recordConflictName(_ name: String) {
-        self.state.withLockedValue { $0.conflictName = name }
+        self.state.withLockedValue { $0.nameAfterConflict = name }
     }
 
     /// Records that certificates have been synced from the other members.
     func certificatesSynchronized() {
-        self.state.withLockedValue { $0.areCertificatesKnown = true }
+        self.state.withLockedValue { $0.areCertificatesSynced = true }
     }
 
     /// Records the names without a certificate (nil if ACME is not used) and those whose last order failed.
     func certificatesPending(_ names: [String]?, failing: [String]) {
-        self.state.withLockedValue { ($0.pendingNames, $0.failingNames) = (names, failing) }
+        self.state.withLockedValue { ($0.domainsWithoutCertificate, $0.domainsWithFailedOrder) = (names, failing) }
     }
 
     /// Records whether the node serves the rolled-out configuration.
@@ -141,7 +141,7 @@ final class Readiness: Sendable {
     var report: ReadinessReport {
         let state = self.state.withLockedValue { $0 }
         let unchecked = self.proxy.uncheckedBackendCount
-        let isDeadlineOver = Self.hasElapsed(Self.firstResultsDeadline, since: state.listenersBoundAt)
+        let isDeadlineOver = Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt)
         let criticalDown = self.proxy.criticalPoolsDown
         let broken = self.proxy.brokenListeners
         var checks: [String: ReadinessReport.Check] = [
@@ -165,7 +165,7 @@ final class Readiness: Sendable {
                     ? "usable" : "no usable backend: \(criticalDown.joined(separator: ", "))"
             ),
         ]
-        if let unread = self.unreadLists() {
+        if let unread = self.unloadedBackendLists() {
             checks["backend_lists"] = .init(
                 ok: unread.isEmpty || isDeadlineOver,
                 detail: unread.isEmpty ? "read" : "never read: \(Self.truncatedList(unread))"
@@ -183,13 +183,14 @@ final class Readiness: Sendable {
             )
             checks["name"] = .init(
                 ok: true,
-                detail: state.conflictName.map { "another node has this name, so this one is \($0): rename one" }
+                detail: state.nameAfterConflict.map { "another node has this name, so this one is \($0): rename one" }
                     ?? "unique"
             )
         }
-        if let pending = state.pendingNames {
+        if let pending = state.domainsWithoutCertificate {
             let failing =
-                state.failingNames.isEmpty ? "" : "; the last order failed: \(Self.truncatedList(state.failingNames))"
+                state.domainsWithFailedOrder.isEmpty
+                ? "" : "; the last order failed: \(Self.truncatedList(state.domainsWithFailedOrder))"
             let detail = (pending.isEmpty ? "all issued" : "pending: \(Self.truncatedList(pending))") + failing
             checks["certificates"] = .init(ok: self.hasSyncedCertificates(state), detail: detail)
         }
@@ -204,7 +205,7 @@ final class Readiness: Sendable {
     ///
     /// A certificate that no member has does not block readiness.
     private func hasSyncedCertificates(_ state: State) -> Bool {
-        state.pendingNames == nil || state.areCertificatesKnown
+        state.domainsWithoutCertificate == nil || state.areCertificatesSynced
             || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)
     }
 
@@ -226,8 +227,8 @@ final class Readiness: Sendable {
     func waitUntilServing() async throws {
         while true {
             let state = self.state.withLockedValue { $0 }
-            let canServe = self.proxy.canServe && self.unreadLists()?.isEmpty != false
-            let hasResults = canServe || Self.hasElapsed(Self.firstResultsDeadline, since: state.listenersBoundAt)
+            let canServe = self.proxy.canServe && self.unloadedBackendLists()?.isEmpty != false
+            let hasResults = canServe || Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt)
             if hasResults, self.hasClusterState(state), self.hasSyncedCertificates(state) { return }
             try await Task.sleep(for: .milliseconds(5))
         }

@@ -8,7 +8,7 @@ import NIOCore
 /// Fetches lists of backends from URLs.
 final class RemoteListClient: Sendable {
     /// The capacity of the LRU cache of clients.
-    private static let maxClient = 64
+    private static let maxCachedClients = 64
 
     private let eventLoop: any EventLoop
     private let logger: Logger
@@ -57,7 +57,7 @@ final class RemoteListClient: Sendable {
         let client = try HTTPClient(tls, eventLoop: self.eventLoop)
         self.clients.withLockedValue { clients in
             clients.append((tls, client))
-            if clients.count > Self.maxClient { clients.removeFirst() }
+            if clients.count > Self.maxCachedClients { clients.removeFirst() }
         }
         return client
     }

@@ -46,7 +46,9 @@ extension ProxyServer {
     ///   ``IncompleteReload`` means that everything was applied except a listener that could not be registered.
     package func reload(_ configuration: Configuration, cause: ReloadCause = .file) async throws {
         // At startup, wait until the bound sockets are accepting, which takes seconds at most.
-        while !self.state.withLockedValue({ $0.isOpen }) { try await Task.sleep(for: .milliseconds(10)) }
+        while !self.state.withLockedValue({ $0.areAllListenersAccepting }) {
+            try await Task.sleep(for: .milliseconds(10))
+        }
         let (previous, listeners) = self.state.withLockedValue {
             (PreviousPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
         }
@@ -74,7 +76,7 @@ extension ProxyServer {
             for supervisor in new {
                 // This node checks the backends itself until other members report their results.
                 if !supervisor.shared.canServe {
-                    supervisor.checkingMembers = [self.supervisorFactory.environment.nodeName]
+                    supervisor.healthCheckingMembers = [self.supervisorFactory.environment.nodeName]
                 }
                 supervisor.start()
             }
@@ -108,11 +110,11 @@ extension ProxyServer {
         for listener in plan.kept { listener.concurrencyLimits.apply(listener.configuration) }
         await self.changeQUIC(adding: plan.quicSocketsByListener)
         let failure = await self.open(plan.added)
-        await self.closeRemoved(plan.removed)
+        await self.closeRemovedListeners(plan.removed)
         if let failure { throw IncompleteReload(reason: failure) }
     }
 
-    private func closeRemoved(_ listeners: [OpenListener]) async {
+    private func closeRemovedListeners(_ listeners: [OpenListener]) async {
         for listener in listeners {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])
             await listener.close { _ = await self.heartbeat() }
@@ -150,7 +152,7 @@ extension ProxyServer {
     /// How long a reload waits for the first health checks; the same as at startup.
     private static let firstHealthCheckTimeout = Duration.seconds(10)
 
-    private struct ListenerPlan: Sendable {
+    private struct ListenerReloadPlan: Sendable {
         /// Listeners that stay open, under their new names.
         var kept: [OpenListener] = []
         /// The new settings of the kept listeners, keyed by their old names.
@@ -165,21 +167,21 @@ extension ProxyServer {
     /// Loads the maps, OIDC keys and ban exemptions that listener settings depend on.
     func loadListenerResources(_ configuration: Configuration) throws {
         try self.mapLoader.read(configuration)
-        try self.oidcSessions.readKeys(for: configuration)
+        try self.oidcSessions.loadCookieEncryptionKeys(for: configuration)
         self.banExemptions.withLockedValue { $0 = configuration.banExemptions }
     }
 
     private func planListeners(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause) throws
-        -> ListenerPlan
+        -> ListenerReloadPlan
     {
         try self.loadListenerResources(configuration)
-        var plan = ListenerPlan()
+        var plan = ListenerReloadPlan()
         plan.removed = listeners
         do {
             let allKept = configuration.listeners.map { listener in
                 let isPassed = self.inheritedSockets.contains { $0.matches(listener) }
-                let kept = plan.removed.filter { $0.isListening(for: listener, isPassed: isPassed) }
-                plan.removed.removeAll { $0.isListening(for: listener, isPassed: isPassed) }
+                let kept = plan.removed.filter { $0.canBeReused(for: listener, isPassed: isPassed) }
+                plan.removed.removeAll { $0.canBeReused(for: listener, isPassed: isPassed) }
                 return kept
             }
             let retiring = RetiringSockets(of: plan.removed)
@@ -275,7 +277,7 @@ extension OpenListener {
     /// With port 0, the names must match.
     ///
     /// `isPassed` means that systemd passed a socket for the listener, which takes precedence over its address.
-    fileprivate func isListening(for listener: Listener, isPassed: Bool) -> Bool {
+    fileprivate func canBeReused(for listener: Listener, isPassed: Bool) -> Bool {
         guard self.acceptor?.isBroken == false, (self.configuration.sessions == nil) == (listener.sessions == nil)
         else {
             return false

@@ -93,7 +93,7 @@ package final class ProxyServer: Sendable {
 
         /// Records the configuration and supervisors applied by a reload.
         mutating func apply(_ configuration: Configuration, by patch: ListPatch<PoolSupervisor>) {
-            let displaced = patch.displaced(in: self.supervisors).map(\.shared)
+            let displaced = patch.replacedElements(in: self.supervisors).map(\.shared)
             for pool in displaced { self.poolIndices[pool.settings.name] = nil }
             for (index, supervisor) in patch.changes { self.poolIndices[supervisor.shared.settings.name] = index }
             patch.apply(to: &self.supervisors)
@@ -123,14 +123,14 @@ package final class ProxyServer: Sendable {
         /// Returns the health-checked and critical pools.
         ///
         /// Cached because readiness is polled ten times a second.
-        mutating func readinessPools() -> [SharedPool] {
+        mutating func poolsAffectingReadiness() -> [SharedPool] {
             let pools = self.cachedReadinessPools ?? self.pools.filter(Self.affectsReadiness)
             self.cachedReadinessPools = pools
             return pools
         }
 
         /// Whether all listeners bound at startup are accepting.
-        var isOpen: Bool { self.boundListeners.isEmpty && self.openingListener == nil }
+        var areAllListenersAccepting: Bool { self.boundListeners.isEmpty && self.openingListener == nil }
 
         /// Returns the configuration part of each listener's report.
         mutating func describeListeners() -> [ListenerReport] {
@@ -212,8 +212,8 @@ package final class ProxyServer: Sendable {
         self.supervisorFactory = supervisorFactory
         self.cluster = ClusterBridge(
             gossipInterval: configuration.cluster?.gossipInterval ?? .milliseconds(100),
-            buckets: self.tokenBuckets,
-            clients: self.clientConnectionCounts,
+            rateLimitBuckets: self.tokenBuckets,
+            clientConnectionCounts: self.clientConnectionCounts,
             logger: logger
         )
         let supervisors = zip(configuration.pools, secured).map { pool, tls in
@@ -227,7 +227,7 @@ package final class ProxyServer: Sendable {
         for worker in workers {
             worker.clientCapacity.connectionCounter = connectionCounter
             worker.spans.exporter = self.spanExporter
-            worker.setPeers(workers)
+            worker.setPeerWorkers(workers)
             worker.apply(ListPatch(all: supervisors.map(\.shared)), snapshots: supervisors.snapshots)
         }
         self.state = NIOLockedValueBox(State(configuration: configuration, supervisors: supervisors, random: random))

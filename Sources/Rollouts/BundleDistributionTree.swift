@@ -9,7 +9,7 @@ package enum BundleDistributionTree {
     ///   - origin: The node that started the rollout, or nil if it is gone.
     ///   - participants: The live nodes that need the bundle.
     /// - Returns: The ancestors, which are empty for the root.
-    package static func sources(for name: String, origin: String?, participants: [String]) -> [String] {
+    package static func ancestors(for name: String, origin: String?, participants: [String]) -> [String] {
         let root = [origin].compactMap(\.self)
         let nodes = root + Set(participants + [name]).subtracting(root).sorted()
         var (index, sources) = (nodes.firstIndex(of: name) ?? 0, [String]())

@@ -6,17 +6,17 @@ import Statistics
 /// slices are ignored, so that one spike cannot decide the result.
 struct CanaryAnalysis {
     /// A category of bad requests whose rate must not rise significantly.
-    private struct Signal {
+    private struct CanaryMetric {
         let label: String
         /// The tolerated absolute increase in the share of bad requests.
-        let margin: Double
+        let toleratedIncrease: Double
         /// Whether this metric can only be evaluated by comparison with nodes that still serve the old revision.
-        let needsControl: Bool
+        let needsControlGroup: Bool
         let count: (RequestOutcomes) -> Int
     }
 
     /// The minimum number of time slices needed to pass or fail the canary.
-    private static let minSlices = 4
+    private static let minTimeSlices = 4
     /// The canary fails after this many consecutive time slices with backends down or an unhealthy node.
     private static let maxUnhealthySlices = 3
     /// Thresholds in standard deviations above the limit.
@@ -27,15 +27,15 @@ struct CanaryAnalysis {
 
     let canaries: Set<String>
     /// The length of one observation time slice in milliseconds.
-    private let sliceTime: UInt64
-    private var sliceEnd: UInt64
+    private let timeSliceMilliseconds: UInt64
+    private var timeSliceEnd: UInt64
     /// The canary nodes' combined request outcomes per time slice.
     ///
     /// The last slice is still being recorded.
     private var slices = [RequestOutcomes()]
     private(set) var canaryOutcomes = RequestOutcomes()
     /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
-    private(set) var hasNewSlice = false
+    private(set) var hasNewTimeSlice = false
     /// The request outcomes of the control group (nodes not yet updated), by host.
     private var controlOutcomesByHost: [String: RequestOutcomes] = [:]
     private var lastStatuses: [String: RolloutNodeStatus]
@@ -44,8 +44,8 @@ struct CanaryAnalysis {
     /// Starts an analysis from the statuses of the canary and control nodes.
     init(watching canaries: Set<String>, _ statuses: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
         (self.canaries, lastStatuses) = (canaries, statuses)
-        sliceTime = min(max(time / 20, 1_000), 5_000)
-        sliceEnd = now + sliceTime
+        timeSliceMilliseconds = min(max(time / 20, 1_000), 5_000)
+        timeSliceEnd = now + timeSliceMilliseconds
     }
 
     /// Adds the outcomes since the last call.
@@ -66,10 +66,10 @@ struct CanaryAnalysis {
                     controlOutcomesByHost[status.host, default: RequestOutcomes()] + added
             }
         }
-        hasNewSlice = now >= sliceEnd
-        guard hasNewSlice else { return nil }
+        hasNewTimeSlice = now >= timeSliceEnd
+        guard hasNewTimeSlice else { return nil }
         slices.append(RequestOutcomes())
-        sliceEnd = now + sliceTime
+        timeSliceEnd = now + timeSliceMilliseconds
         unhealthyStreak = currentHealthProblem.map { (unhealthyStreak.slices + 1, $0) } ?? (0, "")
         return nil
     }
@@ -92,13 +92,13 @@ struct CanaryAnalysis {
     /// be extended.
     func evaluate(isDue: Bool, isLast: Bool) -> (findings: [String], isInDoubt: Bool) {
         if unhealthyStreak.slices >= Self.maxUnhealthySlices { return ([unhealthyStreak.text], false) }
-        guard slices.count > Self.minSlices || isDue else { return ([], true) }
+        guard slices.count > Self.minTimeSlices || isDue else { return ([], true) }
         let before = (own: baselineOutcomes(ofWatched: true), others: baselineOutcomes(ofWatched: false))
         let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomes(), +))
-        let signals: [Signal] = [
-            Signal(label: "failed", margin: 0.005, needsControl: false) { $0.failures },
-            Signal(label: "were refused", margin: 0.02, needsControl: true) { $0.rejections },
-            Self.latencySignal(among: [before.own, now.others]),
+        let signals: [CanaryMetric] = [
+            CanaryMetric(label: "failed", toleratedIncrease: 0.005, needsControlGroup: false) { $0.failures },
+            CanaryMetric(label: "were refused", toleratedIncrease: 0.02, needsControlGroup: true) { $0.rejections },
+            Self.latencyMetric(among: [before.own, now.others]),
         ]
         let deviations = signals.map { deviation(by: $0, before: before, controlOutcomesByHost: now.others) }
         let worse = isLast ? Self.deviationThresholds.worseAtLast : Self.deviationThresholds.worse
@@ -133,32 +133,35 @@ struct CanaryAnalysis {
 
     /// The number of standard deviations by which the canary nodes exceed a metric's limit.
     private func deviation(
-        by signal: Signal,
+        by signal: CanaryMetric,
         before: (own: RequestOutcomes, others: RequestOutcomes),
         controlOutcomesByHost: RequestOutcomes
     ) -> Double {
         let control = before.own.requests + controlOutcomesByHost.requests
-        guard control >= 50 || !signal.needsControl, signal.count(canaryOutcomes) >= 3 else { return -.infinity }
+        guard control >= 50 || !signal.needsControlGroup, signal.count(canaryOutcomes) >= 3 else { return -.infinity }
         let own = Self.conservativeRate(signal, before.own)
         let baselineGap = max(0, own - Self.rate(signal, before.others))
         let worstHost = self.controlOutcomesByHost.values.map { Self.conservativeRate(signal, $0) }.max() ?? 0
         let baseline = min(1, max(own, Self.rate(signal, controlOutcomesByHost) + baselineGap, worstHost))
         let limit =
-            baseline * 1.25 + signal.margin + 2 * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
+            baseline * 1.25 + signal.toleratedIncrease + 2
+            * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
         let kept = slices.map { (found: Double(signal.count($0)), allowed: limit * Double($0.requests)) }
-            .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(slices.count > Self.minSlices ? 2 : 0)
+            .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(
+                slices.count > Self.minTimeSlices ? 2 : 0
+            )
         // Twice the square root of a Poisson count has a standard deviation of one.
         return 2 * (kept.reduce(0) { $0 + $1.found }.squareRoot() - kept.reduce(0) { $0 + $1.allowed }.squareRoot())
     }
 
     /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
-    private static func conservativeRate(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+    private static func conservativeRate(_ signal: CanaryMetric, _ all: RequestOutcomes) -> Double {
         let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
         return min(1, root * root / Double(max(1, all.requests)))
     }
 
     /// The metric that counts requests slower than both twice the baseline's p90 and 25 ms.
-    private static func latencySignal(among controls: [RequestOutcomes]) -> Signal {
+    private static func latencyMetric(among controls: [RequestOutcomes]) -> CanaryMetric {
         let baseline = controls.map { control -> Int in
             var rest = control.durations.reduce(0, +) * 9 / 10
             return control.durations.firstIndex { count in
@@ -168,16 +171,16 @@ struct CanaryAnalysis {
         }
         let lowest = TrafficStats.durationBucketBounds.firstIndex(of: 25_000) ?? 0
         let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.durationBucketBounds.count - 1)
-        return Signal(
+        return CanaryMetric(
             label: "took more than \(TrafficStats.durationBucketBounds[bound] / 1_000) ms",
-            margin: 0.1,
-            needsControl: true
+            toleratedIncrease: 0.1,
+            needsControlGroup: true
         ) {
             $0.durations.dropFirst(bound + 1).reduce(0, +)
         }
     }
 
-    private static func rate(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+    private static func rate(_ signal: CanaryMetric, _ all: RequestOutcomes) -> Double {
         all.requests == 0 ? 0 : min(1, Double(signal.count(all)) / Double(all.requests))
     }
 

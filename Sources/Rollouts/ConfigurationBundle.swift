@@ -41,7 +41,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
 
     /// The files, starting with the main configuration file.
     package private(set) var files: [File] = []
-    private var patterns: [GlobMatch] = []
+    private var includePatterns: [GlobMatch] = []
 
     package init() {}
 
@@ -67,7 +67,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
             if isYAML, !files.isEmpty, name.contains(where: { "*?[".contains($0) }) {
                 let paths = environment.paths(matching: directory + name).map { String($0.dropFirst(directory.count)) }
                     .sorted()
-                patterns.append(GlobMatch(pattern: name, paths: paths))
+                includePatterns.append(GlobMatch(pattern: name, paths: paths))
                 waiting += paths.filter { !$0.contains { "*?[".contains($0) } }.map { ($0, location, true) }
                 continue
             }
@@ -98,7 +98,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     }
 
     package var pathsByIncludePattern: [String: [String]] {
-        Dictionary(patterns.map { ($0.pattern, $0.paths) }) { first, _ in first }
+        Dictionary(includePatterns.map { ($0.pattern, $0.paths) }) { first, _ in first }
     }
 
     /// The content hash that identifies a packed bundle.
@@ -108,7 +108,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.list(&files)
-        packer.list(&patterns)
+        packer.list(&includePatterns)
     }
 }
 

@@ -97,7 +97,7 @@ package struct Rollout: Packable, Sendable, Equatable {
     var precedence: (Int, Int, UInt64) { (revision.number, hosts.count, id) }
 
     /// Orders two copies of the same rollout by progress, without relying on clocks.
-    func isFurther(than other: Self) -> Bool {
+    func hasProgressedFurther(than other: Self) -> Bool {
         func progress(_ one: Self) -> (Int, Int) {
             switch one.state {
             case .running: (0, 2 * one.startedStepCount)
@@ -133,7 +133,7 @@ package struct Rollout: Packable, Sendable, Equatable {
 ///
 /// Histories converge regardless of the order in which nodes merge them.
 package struct RolloutHistory: Packable, Sendable, Equatable {
-    package static let maxCount = 10
+    package static let maxRolloutCount = 10
 
     /// The rollouts by descending precedence, so the current one is first.
     package private(set) var rollouts: [Rollout] = []
@@ -166,14 +166,15 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
                 rollouts.append(other)
                 continue
             }
-            if other.isFurther(than: rollouts[index]) { rollouts[index] = other }
+            if other.hasProgressedFurther(than: rollouts[index]) { rollouts[index] = other }
         }
         rollouts.sort { $0.precedence > $1.precedence }
         // Keep the rollout of the served revision, however many have failed since.
         let served = stableRevision
-        rollouts = rollouts.enumerated().filter { $0.offset < Self.maxCount || $0.element.revision == served }.map(
-            \.element
-        )
+        rollouts = rollouts.enumerated().filter { $0.offset < Self.maxRolloutCount || $0.element.revision == served }
+            .map(
+                \.element
+            )
     }
 
     package mutating func pack(_ packer: inout Packer) { packer.list(&rollouts) }

@@ -21,7 +21,7 @@ package struct RolloutStateMachine: Sendable {
         let step: Int
         var startedAt: UInt64
         /// The last time at which all of the step's nodes were present and serving the revision.
-        var lastAllServing: UInt64
+        var allNodesLastServingAt: UInt64
         var analysis: CanaryAnalysis?
     }
 
@@ -156,12 +156,12 @@ package struct RolloutStateMachine: Sendable {
         guard let rollout = runningRollout else { return becomeFollower() }
         var stepState =
             self.stepState.flatMap { $0.id == rollout.id && $0.step == rollout.startedStepCount ? $0 : nil }
-            ?? StepState(id: rollout.id, step: rollout.startedStepCount, startedAt: now, lastAllServing: now)
+            ?? StepState(id: rollout.id, step: rollout.startedStepCount, startedAt: now, allNodesLastServingAt: now)
         let hosts =
             rollout.startedStepCount == 0
             ? rollout.hosts : rollout.steps.prefix(rollout.startedStepCount).last?.hosts ?? []
         let nodes = Set(living.filter { hosts.contains($0.value) && statuses[$0.key]?.isParticipating != false }.keys)
-        let errors = Self.errors(
+        let errors = Self.deduplicatedErrors(
             of: statuses.filter { $0.value.validatedRolloutID == rollout.id && rollout.hosts.contains($0.value.host) }
         )
         let verdict: Verdict
@@ -203,7 +203,7 @@ package struct RolloutStateMachine: Sendable {
     }
 
     /// Deduplicates errors, prefixing each with the nodes that reported it.
-    private static func errors(of statuses: [String: RolloutNodeStatus]) -> [String] {
+    private static func deduplicatedErrors(of statuses: [String: RolloutNodeStatus]) -> [String] {
         var (order, names): ([String], [String: [String]]) = ([], [:])
         for (name, status) in statuses.sorted(by: { $0.key < $1.key }) {
             for error in status.errors {
@@ -234,10 +234,10 @@ package struct RolloutStateMachine: Sendable {
         let watched = stepState.analysis?.canaries ?? nodes
         let serving = Set(watched.filter { statuses[$0]?.servedRevision == rollout.revision })
         let areAllServing = serving == watched && !(isFirst && watched.isEmpty)
-        if areAllServing { stepState.lastAllServing = now }
+        if areAllServing { stepState.allNodesLastServingAt = now }
         // A reload with large maps can be slow.
         let isLoading = stepState.analysis == nil && !watched.isEmpty && watched.allSatisfy { statuses[$0] != nil }
-        if !areAllServing, now - stepState.lastAllServing <= (isLoading ? timeouts.check : timeouts.step) {
+        if !areAllServing, now - stepState.allNodesLastServingAt <= (isLoading ? timeouts.check : timeouts.step) {
             return .wait("waiting for \(hosts)")
         }
         // After the canary step, an unresponsive host is skipped and catches up later, unless the revision may have
@@ -261,8 +261,8 @@ package struct RolloutStateMachine: Sendable {
         let (elapsed, requests) = (now - stepState.startedAt, analysis.canaryOutcomes.requests)
         let lacksRequests = isFirst && requests < rollout.options.minRequests
         let isDue = elapsed >= time && !lacksRequests
-        let isLast = analysis.hasNewSlice && elapsed >= maxObservationFactor * max(time, 2_000)
-        if analysis.hasNewSlice {
+        let isLast = analysis.hasNewTimeSlice && elapsed >= maxObservationFactor * max(time, 2_000)
+        if analysis.hasNewTimeSlice {
             let (findings, isInDoubt) = analysis.evaluate(isDue: isDue, isLast: isLast)
             guard findings.isEmpty else { return .end(.rejected, findings.map { "\(hosts): \($0)" }) }
             if isDue, !isInDoubt { return .pass }

@@ -136,9 +136,11 @@ package final class SharedTable: Sendable {
     // MARK: Bulk reads
 
     /// Removes and returns up to one page of unsent local changes.
-    package func takeUnsent() -> [SharedTableRecord] {
+    package func takeUnsentRecords() -> [SharedTableRecord] {
         unsentRecords.withLock { unsentRecords in
-            let taken = Array(unsentRecords.prefix(Self.count(fitting: unsentRecords.lazy.map(\.entry.content.count))))
+            let taken = Array(
+                unsentRecords.prefix(Self.recordCount(fitting: unsentRecords.lazy.map(\.entry.content.count)))
+            )
             unsentRecords.removeFirst(taken.count)
             if !unsentRecords.isEmpty { signalUpdate() }
             return taken
@@ -146,7 +148,7 @@ package final class SharedTable: Sendable {
     }
 
     /// The number of records with these content sizes that fit in a page, at least one.
-    private static func count(fitting sizes: some Sequence<Int>) -> Int {
+    private static func recordCount(fitting sizes: some Sequence<Int>) -> Int {
         var (count, size) = (0, 0)
         for next in sizes {
             if size >= pageSize { break }
@@ -167,7 +169,7 @@ package final class SharedTable: Sendable {
             }
         }
         found.sort { $0.change < $1.change }
-        let taken = found.prefix(Self.count(fitting: found.lazy.map(\.size)))
+        let taken = found.prefix(Self.recordCount(fitting: found.lazy.map(\.size)))
         var page = SharedTablePage(taken.compactMap { one in self[one.key].map { SharedTableRecord(one.key, $0) } })
         page.hasMore = taken.count < found.count
         page.cursor.tableID = tableID
@@ -187,7 +189,7 @@ package final class SharedTable: Sendable {
 extension SharedTable {
     private static let fileHeader = Array("apus entries 1\n".utf8)
 
-    package var fileBytes: [UInt8] {
+    package var serializedFile: [UInt8] {
         var bytes = Self.fileHeader
         forEachBatch { records in
             let page = Packer.bytes(SharedTablePage(records))

@@ -40,7 +40,7 @@ package struct BackendReport: Sendable, Equatable {
     package var counts = Counts()
     package var idleConnections = 0
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix seconds; nil if there is none.
-    package var sessionsEnd: Int?
+    package var sessionsClosedAt: Int?
 
     // MARK: Cluster totals only
 

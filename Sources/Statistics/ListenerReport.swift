@@ -19,19 +19,19 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     /// The open client connections or UDP sessions.
     package var connections = 0
     /// The open connections that were upgraded, for example to WebSocket.
-    package var tunnels = 0
-    package var accepted = 0
+    package var openTunnels = 0
+    package var acceptedConnections = 0
     package var acceptFailures = 0
     /// Local error responses and aborts before a pool was chosen, by reason.
     package var errorsByReason: [String: Int] = [:]
     /// Redirects and fixed responses from routes, by status code.
     package var localResponses: [String: Int] = [:]
     /// TLS handshakes that were completed; nil for a listener without certificates.
-    package var handshakes: Int?
+    package var completedTLSHandshakes: Int?
     /// TLS handshakes that failed, by reason.
     package var handshakeFailures: [String: Int] = [:]
     /// HTTP/3 packets by outcome.
-    package var packets: [String: Int] = [:]
+    package var http3PacketsByOutcome: [String: Int] = [:]
     /// The expiry of each CA's CRLs in Unix seconds, by CA name.
     package var crlExpiries: [String: Int] = [:]
     /// The proxied connections by backend; empty unless this is a TCP listener.
@@ -67,9 +67,9 @@ package struct ListenerReport: Sendable, Equatable, Codable {
         /// Connections since startup.
         package var total = 0
         /// Bytes received from clients.
-        package var received = 0
+        package var bytesReceived = 0
         /// Bytes sent from the backend to clients.
-        package var sent = 0
+        package var bytesSent = 0
 
         package init() {}
     }

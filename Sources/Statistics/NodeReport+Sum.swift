@@ -1,11 +1,11 @@
 extension NodeReport {
     /// The maximum number of log messages in a cluster report.
-    private static let maxMessages = 50
+    private static let maxLogMessages = 50
     /// Identical log messages from different members within this many seconds are treated as one event.
     private static let duplicateWindowSeconds: Int64 = 30
 
     /// Prepares one member's report as the base to which the others are added.
-    package mutating func begin(as member: String) {
+    package mutating func beginClusterTotal(as member: String) {
         for index in messages.indices { messages[index].member = member }
         for pool in pools.indices {
             for backend in pools[pool].backends.indices {
@@ -28,7 +28,7 @@ extension NodeReport {
         originErrors += other.originErrors.filter { !known.contains($0) }
         for message in other.messages { add(message, of: member) }
         messages.sort { ($0.time, $0.member) < ($1.time, $1.member) }
-        messages.removeFirst(max(0, messages.count - Self.maxMessages))
+        messages.removeFirst(max(0, messages.count - Self.maxLogMessages))
     }
 
     /// Adds another member's log message, merging messages about the same event.

@@ -19,11 +19,11 @@ package struct PoolReport: Sendable, Equatable {
     // MARK: Local node only
 
     /// Whether connections to backends use TLS and certificates are checked: `verified` or `unverified`; nil without TLS.
-    package var tls: String?
+    package var tlsVerification: String?
     /// The service discovery sources, such as files and DNS names; nil if an older node does not report them.
     package var sources: [Source]?
     /// The counters of removed backends, which keep the pool's totals monotonic.
-    package var removedCounts = BackendReport.Counts()
+    package var removedBackendCounts = BackendReport.Counts()
     /// Responses by status code.
     package var responses: [String: Int] = [:]
     /// Local error responses and aborted requests, by reason.
@@ -40,14 +40,16 @@ package struct PoolReport: Sendable, Equatable {
     package var stickyOutcomes: [String: Int] = [:]
     /// Requests mirrored to this pool.
     package var mirroredRequests = 0
-    package var mirrorsDropped = 0
+    package var droppedMirrorRequests = 0
     /// Retries that the pool's budget or limit forbade.
     package var retriesRejected = 0
 
     package init() {}
 
     /// How many backends are in each state.
-    package var states: [String: Int] { backends.reduce(into: [:]) { $0[$1.state.rawValue, default: 0] += 1 } }
+    package var backendCountsByState: [String: Int] {
+        backends.reduce(into: [:]) { $0[$1.state.rawValue, default: 0] += 1 }
+    }
 
     /// A service discovery source of a pool.
     package struct Source: Sendable, Equatable {
@@ -108,7 +110,7 @@ extension [BackendReport] {
         whole.counts.requests = parts.reduce(0) { $0 + $1.counts.requests }
         whole.counts.failures = parts.reduce(0) { $0 + $1.counts.failures }
         whole.keepsSessions = parts.contains(where: \.keepsSessions)
-        whole.sessionsEnd = parts.compactMap(\.sessionsEnd).max()
+        whole.sessionsClosedAt = parts.compactMap(\.sessionsClosedAt).max()
         return whole
     }
 }

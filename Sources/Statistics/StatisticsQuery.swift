@@ -26,7 +26,7 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
     package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, requesterTime: UInt64 = 0) {
         code = content.rawValue
         pool = backend?.name
-        self.backend = backend?.child
+        self.backend = backend?.backendOrRoute
         self.after = after
         self.requesterTime = requesterTime
     }
@@ -34,7 +34,7 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
     /// Returns by how many five-second history steps the requester's clock is ahead of `now` (Unix milliseconds).
     package func stepsAhead(of now: UInt64) -> Int64 {
         guard requesterTime > 0 else { return 0 }
-        return TrafficHistory.steps(from: now, to: requesterTime)
+        return TrafficHistory.clockOffsetInSteps(from: now, to: requesterTime)
     }
 
     /// The requested content, or nil if this release does not know the code.

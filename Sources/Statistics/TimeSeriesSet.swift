@@ -23,7 +23,7 @@ package struct TrafficTimeSeries: Sendable, Equatable {
 
     package init(_ subject: TrafficSubject) {
         pool = subject.kind == .node ? nil : subject.name
-        backend = subject.child.isEmpty ? nil : subject.child
+        backend = subject.backendOrRoute.isEmpty ? nil : subject.backendOrRoute
     }
 }
 

@@ -10,7 +10,7 @@ package struct TrafficHistory: Sendable {
     /// Returns the last complete step at a Unix time in milliseconds.
     ///
     /// Returns 0 if none is complete, as on a host that boots without a real-time clock.
-    package static func lastStep(at milliseconds: UInt64) -> UInt64 {
+    package static func lastCompleteStep(at milliseconds: UInt64) -> UInt64 {
         max(1, milliseconds / (UInt64(stepSeconds) * 1_000)) - 1
     }
 
@@ -18,7 +18,7 @@ package struct TrafficHistory: Sendable {
     ///
     /// A step maps to the other clock's step in which it ends, or ended up to a second earlier. It is therefore
     /// recorded by the time that step is complete.
-    package static func steps(from own: UInt64, to other: UInt64) -> Int64 {
+    package static func clockOffsetInSteps(from own: UInt64, to other: UInt64) -> Int64 {
         let difference = Double(other) - Double(own) - 1_000
         return Int64((difference / Double(stepSeconds * 1_000)).rounded(.up))
     }
@@ -54,7 +54,7 @@ package struct TrafficHistory: Sendable {
     package init() {}
 
     /// The number of the most recent five-second step; nil if the history is empty.
-    package var last: UInt64? { steps.last?.number }
+    package var latestStepNumber: UInt64? { steps.last?.number }
 
     /// The memory used by the traffic history, in bytes.
     var byteCount: Int { steps.reduce(lifetimes.count * MemoryLayout<Lifetime>.stride) { $0 + $1.bytes.count } }
@@ -71,8 +71,8 @@ package struct TrafficHistory: Sendable {
         step number: UInt64
     ) {
         // Remove future steps after the wall clock was set back.
-        if let last, last > number { removeSteps(after: number) }
-        guard last != number else { return }
+        if let latestStepNumber, latestStepNumber > number { removeSteps(after: number) }
+        guard latestStepNumber != number else { return }
         if steps.count >= Self.maxSteps { steps.removeFirst(steps.count - Self.maxSteps + 1) }
         let numbers =
             currentSubjects.flatMap { $0.subjects === subjects ? $0.stays : nil }
@@ -88,13 +88,15 @@ package struct TrafficHistory: Sendable {
     ///
     /// Returns the IDs of all current ones.
     private mutating func updateLifetimes(_ subjects: TrafficSubjectList, at step: UInt64) -> [Int] {
-        var lasting = [Int: Int](minimumCapacity: subjects.historyCount)
+        var lasting = [Int: Int](minimumCapacity: subjects.subjectsWithHistoryCount)
         for index in lifetimes.indices where lifetimes[index].end == .max { lasting[lifetimes[index].hash] = index }
-        let numbers = subjects.hashes.prefix(subjects.historyCount).enumerated().map { position, hash in
+        let numbers = subjects.hashes.prefix(subjects.subjectsWithHistoryCount).enumerated().map { position, hash in
             if let index = lasting.removeValue(forKey: hash) { return lifetimes[index].number }
             defer { nextLifetimeID += 1 }
             lifetimes.append(Lifetime(number: nextLifetimeID, hash: hash, first: step))
-            if position < subjects.topLevel.count { topLevelSubjects[nextLifetimeID] = subjects.topLevel[position] }
+            if position < subjects.nodeAndPools.count {
+                topLevelSubjects[nextLifetimeID] = subjects.nodeAndPools[position]
+            }
             return nextLifetimeID
         }
         for index in lasting.values { lifetimes[index].end = step }
@@ -103,7 +105,7 @@ package struct TrafficHistory: Sendable {
 
     private mutating func removeSteps(after number: UInt64) {
         steps.removeAll { $0.number > number }
-        let end = last.map { $0 + 1 } ?? 0
+        let end = latestStepNumber.map { $0 + 1 } ?? 0
         removeLifetimes { $0.first >= end }
         for index in lifetimes.indices { lifetimes[index].end = min(lifetimes[index].end, end) }
         currentSubjects = nil
@@ -135,7 +137,7 @@ package struct TrafficHistory: Sendable {
             guard position > 0, position > Int64(clamping: number) else { continue }
             let there = wanted.filter { $0.stay.first <= step.number && step.number < $0.stay.end }
             guard let last = there.last else { continue }
-            var entries = CounterRow.entries(in: step.bytes, through: last.stay.number)[...]
+            var entries = CounterRow.decodeEntries(in: step.bytes, through: last.stay.number)[...]
             for (lifetime, subject) in there {
                 if indices[subject] == nil {
                     indices[subject] = result.list.count
@@ -154,7 +156,7 @@ package struct TrafficHistory: Sendable {
 private struct CounterRow: Packable {
     var entries: [(stay: Int, tally: TrafficStats)] = []
     /// Decoding stops after this lifetime ID.
-    var lastWanted = Int.max
+    var lastLifetimeIDToDecode = Int.max
 
     mutating func pack(_ packer: inout Packer) {
         var (count, lifetime) = (entries.count, 0)
@@ -164,14 +166,14 @@ private struct CounterRow: Packable {
                 packer.isReading ? (0, TrafficStats()) : (entries[index].stay - lifetime, entries[index].tally)
             packer.number(&distance)
             lifetime += distance
-            guard lifetime <= lastWanted else { return }
+            guard lifetime <= lastLifetimeIDToDecode else { return }
             tally.pack(&packer)
             if packer.isReading { entries.append((lifetime, tally)) }
         }
     }
 
-    static func entries(in bytes: [UInt8], through lifetime: Int) -> [(stay: Int, tally: TrafficStats)] {
-        var row = CounterRow(lastWanted: lifetime)
+    static func decodeEntries(in bytes: [UInt8], through lifetime: Int) -> [(stay: Int, tally: TrafficStats)] {
+        var row = CounterRow(lastLifetimeIDToDecode: lifetime)
         return Packer.read(bytes, into: &row) ? row.entries : []
     }
 }

@@ -45,7 +45,7 @@ package struct TrafficRateMeter: Sendable {
     /// A shorter one would be too noisy.
     private static let window = Duration.seconds(5)
     /// How much shorter the window may be, to allow for sampling jitter.
-    private static let tolerance = Duration.milliseconds(500)
+    private static let windowTolerance = Duration.milliseconds(500)
 
     private var samples: [CounterSample] = []
     /// The current traffic per minute, in the order of the last sample's subjects.
@@ -53,11 +53,11 @@ package struct TrafficRateMeter: Sendable {
 
     package init() {}
 
-    package var last: CounterSample? { samples.last }
+    package var latestSample: CounterSample? { samples.last }
 
     package mutating func add(_ sample: CounterSample) {
         // Only the newest sample outside the window is needed.
-        let start = samples.lastIndex { sample.time - $0.time >= Self.window - Self.tolerance } ?? 0
+        let start = samples.lastIndex { sample.time - $0.time >= Self.window - Self.windowTolerance } ?? 0
         samples.removeFirst(min(start, samples.count))
         currentRates =
             samples.first.map { sample.perMinute(since: $0) }
@@ -68,7 +68,7 @@ package struct TrafficRateMeter: Sendable {
     /// Records the counters collected from a complete node report as a new sample.
     package mutating func add(_ counted: CounterSampleBuilder, at time: Duration) {
         let all = counted.subjects
-        let subjects = last.flatMap { $0.subjects.hashes == all.hashes ? $0.subjects : nil } ?? all
+        let subjects = latestSample.flatMap { $0.subjects.hashes == all.hashes ? $0.subjects : nil } ?? all
         add(CounterSample(time: time, subjects: subjects, counts: PackedTrafficStats(joining: counted.counts)))
     }
 
@@ -93,7 +93,11 @@ package struct CounterSampleBuilder: Sendable {
 
     fileprivate var subjects: TrafficSubjectList {
         let recorded = hashes[...TrafficSubject.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
-        return TrafficSubjectList(hashes: hashes.flatMap(\.self), topLevel: [.node] + pools, historyCount: recorded)
+        return TrafficSubjectList(
+            hashes: hashes.flatMap(\.self),
+            nodeAndPools: [.node] + pools,
+            subjectsWithHistoryCount: recorded
+        )
     }
 
     /// Adds the traffic counters of the next batch of pools.

@@ -14,14 +14,14 @@ package struct TrafficSubject: Hashable, Sendable {
     /// The name of the pool or of the listener; empty for the node.
     package var name: String
     /// The name of the backend, or the number of the route; empty for all others.
-    package var child: String
+    package var backendOrRoute: String
 
     package static let node = TrafficSubject(.node)
 
     package init(_ kind: Kind, _ name: String = "", _ child: String = "") {
         self.kind = kind
         self.name = name
-        self.child = child
+        self.backendOrRoute = child
     }
 }
 
@@ -32,11 +32,13 @@ package final class TrafficSubjectList: Sendable {
     /// A unique hash of each ``TrafficSubject``, which takes far less memory than its name.
     let hashes: [Int]
     /// The leading subjects: the node and its pools.
-    let topLevel: [TrafficSubject]
+    let nodeAndPools: [TrafficSubject]
     /// The number of leading subjects that have a history.
-    let historyCount: Int
+    let subjectsWithHistoryCount: Int
 
-    init(hashes: [Int], topLevel: [TrafficSubject], historyCount: Int) {
-        (self.hashes, self.topLevel, self.historyCount) = (hashes, topLevel, historyCount)
+    init(hashes: [Int], nodeAndPools: [TrafficSubject], subjectsWithHistoryCount: Int) {
+        (self.hashes, self.nodeAndPools, self.subjectsWithHistoryCount) = (
+            hashes, nodeAndPools, subjectsWithHistoryCount
+        )
     }
 }

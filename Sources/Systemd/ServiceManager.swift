@@ -27,7 +27,7 @@ package enum ServiceManager {
     }
 
     /// Sets the line that `systemctl status` shows.
-    package static func status(_ text: String) {
+    package static func notifyStatus(_ text: String) {
         self.notify("STATUS=\(self.singleLine(text))")
     }
 

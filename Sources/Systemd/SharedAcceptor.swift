@@ -29,9 +29,9 @@ package final class SharedAcceptor: Sendable {
         /// A connection was accepted; its descriptor, which is in blocking mode, now belongs to the hook.
         package var accepted: @Sendable (CInt) -> Void
         /// Accepting failed with this `errno`, because descriptors or memory have run out; it is tried again.
-        package var exhausted: @Sendable (CInt) -> Void = { _ in }
+        package var onResourceExhaustion: @Sendable (CInt) -> Void = { _ in }
         /// The socket cannot be used any more, with this `errno`; no further connections are accepted.
-        package var broken: @Sendable (CInt) -> Void = { _ in }
+        package var onSocketFailure: @Sendable (CInt) -> Void = { _ in }
 
         /// Creates hooks of which only `accepted` does something.
         package init(accepted: @escaping @Sendable (CInt) -> Void) {
@@ -47,11 +47,11 @@ package final class SharedAcceptor: Sendable {
     /// Milliseconds between two attempts while descriptors or memory have run out.
     private static let exhaustionRetryDelay: CInt = 100
     /// Microseconds that an accept may block.
-    private static let maxBlocking = 10_000
+    private static let acceptTimeout = 10_000
 
     private let socket: CInt
     /// The longest time in milliseconds that the thread waits for a connection; -1 for no limit.
-    private let maxWait: CInt
+    private let epollTimeout: CInt
     /// The epoll instance that watches the socket and the pipe.
     private let epollFD: CInt
     /// The ends of a pipe that stops the thread: it watches the first, and ``stop()`` closes the second.
@@ -80,8 +80,8 @@ package final class SharedAcceptor: Sendable {
         // Another process may clear the non-blocking flag, which all share: systemd does so for each service without
         // NonBlocking=yes. Then this timeout limits how long an accept blocks when there is no connection. If the descriptor is
         // no socket, the first accept reports it.
-        var maxBlocking = timeval(tv_sec: 0, tv_usec: Self.maxBlocking)
-        _ = setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &maxBlocking, socklen_t(MemoryLayout<timeval>.size))
+        var acceptTimeout = timeval(tv_sec: 0, tv_usec: Self.acceptTimeout)
+        _ = setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &acceptTimeout, socklen_t(MemoryLayout<timeval>.size))
         let epollFD = clinux_epoll_create(O_CLOEXEC)
         guard epollFD >= 0 else { throw SystemFailure(call: "epoll_create1", errno: errno) }
         var ends: [CInt] = [-1, -1]
@@ -92,7 +92,7 @@ package final class SharedAcceptor: Sendable {
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         let acceptor = SharedAcceptor(
             socket: socket,
-            maxWait: isShared ? Self.pollInterval : -1,
+            epollTimeout: isShared ? Self.pollInterval : -1,
             epollFD: epollFD,
             stopPipe: (ends[0], ends[1]),
             hooks: hooks
@@ -109,13 +109,13 @@ package final class SharedAcceptor: Sendable {
 
     private init(
         socket: CInt,
-        maxWait: CInt,
+        epollTimeout: CInt,
         epollFD: CInt,
         stopPipe: (watched: CInt, held: CInt),
         hooks: Hooks
     ) {
         self.socket = socket
-        self.maxWait = maxWait
+        self.epollTimeout = epollTimeout
         self.epollFD = epollFD
         self.stopPipe = stopPipe
         self.hooks = hooks
@@ -185,11 +185,11 @@ package final class SharedAcceptor: Sendable {
             switch failure {
             case nil: break
             case EMFILE, ENFILE, ENOBUFS, ENOMEM:
-                self.hooks.exhausted(failure ?? 0)
+                self.hooks.onResourceExhaustion(failure ?? 0)
                 self.pause(milliseconds: Self.exhaustionRetryDelay)
             case .some(let code):
                 // Do not report the failure after `stop()`, which may have caused it.
-                if !self.isStopped.load(ordering: .acquiring) { self.hooks.broken(code) }
+                if !self.isStopped.load(ordering: .acquiring) { self.hooks.onSocketFailure(code) }
                 return
             }
         }
@@ -203,7 +203,7 @@ package final class SharedAcceptor: Sendable {
         guard clinux_epoll_control(self.epollFD, CLINUX_WATCH, self.socket, &event) == 0 else { return .broken(errno) }
         defer { _ = clinux_epoll_control(self.epollFD, CLINUX_UNWATCH, self.socket, &event) }
         var events = [clinux_event(), clinux_event()]
-        let count = clinux_epoll_wait(self.epollFD, &events, 2, self.maxWait)
+        let count = clinux_epoll_wait(self.epollFD, &events, 2, self.epollTimeout)
         for index in 0..<max(0, Int(count)) where events[index].data == UInt64(self.socket) {
             guard events[index].events == CLINUX_READABLE else { return .broken(EBADF) }
             // Recheck both hooks, since their results may have changed during the wait. If this process declines,
@@ -217,14 +217,14 @@ package final class SharedAcceptor: Sendable {
     ///
     /// A connection that is there both times has not been claimed by another process.
     private func pollForUnclaimed() -> PollResult {
-        let first = self.pollQueue()
+        let first = self.pollAcceptQueue()
         if case .broken = first { return first }
         self.pause(milliseconds: Self.pollInterval)
         guard case .connection = first, !self.isStopped.load(ordering: .acquiring) else { return .nothing }
-        return self.pollQueue()
+        return self.pollAcceptQueue()
     }
 
-    private func pollQueue() -> PollResult {
+    private func pollAcceptQueue() -> PollResult {
         var waiting = pollfd(fd: self.socket, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, 0) > 0 else { return .nothing }
         return waiting.revents == Int16(POLLIN) ? .connection : .broken(EBADF)

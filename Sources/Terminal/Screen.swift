@@ -3,26 +3,26 @@ import Glibc
 /// Full-screen terminal mode, with the alternate screen buffer and unbuffered key input.
 package enum Screen {
     /// The terminal settings to restore, or nil if stdin is not a terminal.
-    nonisolated(unsafe) private static var savedMode: termios?
+    nonisolated(unsafe) private static var savedTerminalSettings: termios?
 
-    package static func enter() {
+    package static func enterFullScreen() {
         Console.write("\u{1B}[?1049h\u{1B}[?25l")
         var mode = termios()
         guard tcgetattr(STDIN_FILENO, &mode) == 0 else { return }
-        savedMode = mode
+        savedTerminalSettings = mode
         mode.c_lflag &= ~tcflag_t(ICANON | ECHO)
         tcsetattr(STDIN_FILENO, TCSANOW, &mode)
     }
 
-    package static func leave() {
-        if var savedMode { tcsetattr(STDIN_FILENO, TCSANOW, &savedMode) }
-        savedMode = nil
+    package static func leaveFullScreen() {
+        if var savedTerminalSettings { tcsetattr(STDIN_FILENO, TCSANOW, &savedTerminalSettings) }
+        savedTerminalSettings = nil
         Console.write("\u{1B}[?25h\u{1B}[?1049l")
     }
 
     /// Whether q was pressed since the last check.
     package static var isQuitRequested: Bool {
-        guard savedMode != nil else { return false }
+        guard savedTerminalSettings != nil else { return false }
         var wanted = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
         while poll(&wanted, 1, 0) == 1, wanted.revents & Int16(POLLIN) != 0 {
             var key: UInt8 = 0
@@ -38,10 +38,10 @@ package enum Screen {
     package static func draw(_ lines: (Int) -> [ScreenLine]) {
         let (rows, columns) = size
         // Leave the last column free, because erasing after a full row would delete its last character.
-        let fitted = ScreenLine.fitted(lines(columns), rows: rows, columns: columns - 1)
+        let fitted = ScreenLine.truncatedToScreen(lines(columns), rows: rows, columns: columns - 1)
         // Move to the top left, erase after each line, and erase below the last. A final line feed would scroll a full
         // screen.
-        Console.write("\u{1B}[H" + fitted.map { $0.colored + "\u{1B}[K" }.joined(separator: "\n") + "\u{1B}[J")
+        Console.write("\u{1B}[H" + fitted.map { $0.ansiStyledText + "\u{1B}[K" }.joined(separator: "\n") + "\u{1B}[J")
     }
 
     private static var size: (rows: Int, columns: Int) {

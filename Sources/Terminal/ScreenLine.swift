@@ -19,12 +19,12 @@ package struct ScreenLine: Equatable {
     }
 
     /// The text wrapped in its style's ANSI escape sequences.
-    package var colored: String {
+    package var ansiStyledText: String {
         style == .plain ? text : style.rawValue + text + "\u{1B}[0m"
     }
 
     /// Truncates lines to the screen size, ending with a count of the omitted lines.
-    package static func fitted(_ lines: [ScreenLine], rows: Int, columns: Int) -> [ScreenLine] {
+    package static func truncatedToScreen(_ lines: [ScreenLine], rows: Int, columns: Int) -> [ScreenLine] {
         let rows = max(2, rows)
         var fitted = lines
         if lines.count > rows {

@@ -21,7 +21,7 @@ package struct OTLPRequestEncoder: Sendable, Equatable {
     }
 
     /// Encodes an `ExportTraceServiceRequest` with these spans.
-    package func message(with batches: [SpanBatch]) -> [UInt8] {
+    package func encodeRequest(with batches: [SpanBatch]) -> [UInt8] {
         let spans = batches.reduce(self.scope.count) { $0 + $1.bytes.count }
         let all = [UInt8].length(ofField: self.resource.count) + [UInt8].length(ofField: spans)
         var message: [UInt8] = []

@@ -25,7 +25,7 @@ package struct SpanQueue: Sendable {
     /// The maximum bytes of spans per request, unless one batch is larger.
     ///
     /// Many servers accept only a megabyte.
-    private static let messageSize = 512 << 10
+    private static let maxRequestSize = 512 << 10
     /// The initial and maximum retry delay in seconds.
     ///
     /// It doubles with each failure.
@@ -71,12 +71,12 @@ package struct SpanQueue: Sendable {
     /// Removes the batches for the next export request.
     ///
     /// Returns none during backoff.
-    package mutating func take(now: Double) -> [SpanBatch] {
+    package mutating func takeBatchesForExport(now: Double) -> [SpanBatch] {
         guard now >= self.nextAttemptAt else { return [] }
         var size = 0
         let count = self.batches.prefix { batch in
             size += batch.bytes.count
-            return size <= Self.messageSize
+            return size <= Self.maxRequestSize
         }.count
         let accepted = Array(self.batches.prefix(max(1, count)))
         self.batches.removeFirst(accepted.count)

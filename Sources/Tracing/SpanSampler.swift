@@ -3,7 +3,7 @@ package struct SpanSampler: Sendable, Equatable {
     /// The denominator of the sampling rate, which is in parts per million.
     package static let rateScale = 1_000_000
     /// The trace ID bits that decide sampling: the last seven bytes.
-    private static let mask: UInt64 = (1 << 56) - 1
+    private static let traceIDMask: UInt64 = (1 << 56) - 1
 
     /// The lowest masked trace ID that is sampled.
     ///
@@ -31,7 +31,7 @@ package struct SpanSampler: Sendable, Equatable {
         random: (UInt64, UInt64, UInt64)
     ) -> TraceContext {
         if let parent { return parent.child(span: random.0, isSampled: forced ?? parent.isSampled) }
-        let isSampled = forced ?? (random.2 & Self.mask >= self.threshold)
+        let isSampled = forced ?? (random.2 & Self.traceIDMask >= self.threshold)
         let trace = TraceContext.TraceID(high: random.1, low: random.2)
         return TraceContext(trace: trace, span: random.0, flags: isSampled ? 1 : 0)
     }

@@ -14,8 +14,8 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     let flags: UInt8
 
     /// The length of the header value in bytes.
-    package static let length = 55
-    private static let sampled: UInt8 = 1
+    package static let headerValueLength = 55
+    private static let sampledFlag: UInt8 = 1
     private static let knownFlags: UInt8 = 3
 
     /// Creates a trace context, replacing a zero ID, which is invalid, with 1.
@@ -26,12 +26,12 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     }
 
     /// Whether the sampled flag is set.
-    package var isSampled: Bool { self.flags & Self.sampled != 0 }
+    package var isSampled: Bool { self.flags & Self.sampledFlag != 0 }
 
     /// Returns the context of a child span in the same trace.
     func child(span: UInt64, isSampled: Bool) -> Self {
-        let others = self.flags & ~Self.sampled
-        return Self(trace: self.trace, span: span, flags: isSampled ? others | Self.sampled : others)
+        let others = self.flags & ~Self.sampledFlag
+        return Self(trace: self.trace, span: span, flags: isSampled ? others | Self.sampledFlag : others)
     }
 
     // MARK: Header format
@@ -41,10 +41,10 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     /// - Parameter text: The value without surrounding whitespace.
     package init?(_ text: UnsafeRawBufferPointer) {
         let hyphen = UInt8(ascii: "-")
-        guard text.count >= Self.length, text[2] == hyphen, text[35] == hyphen, text[52] == hyphen,
+        guard text.count >= Self.headerValueLength, text[2] == hyphen, text[35] == hyphen, text[52] == hyphen,
             let version = Hexadecimal.number(text[0..<2]), version != 0xFF,
             // Later versions may append more fields.
-            text.count == Self.length || (version > 0 && text[Self.length] == hyphen),
+            text.count == Self.headerValueLength || (version > 0 && text[Self.headerValueLength] == hyphen),
             let high = Hexadecimal.number(text[3..<19]), let low = Hexadecimal.number(text[19..<35]),
             let span = Hexadecimal.number(text[36..<52]), let flags = Hexadecimal.number(text[53..<55]),
             high | low != 0, span != 0
@@ -54,7 +54,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
 
     /// Calls `body` with the `traceparent` value.
     package func withHeaderValue(_ body: (UnsafeRawBufferPointer) -> Void) {
-        withUnsafeTemporaryAllocation(byteCount: Self.length, alignment: 1) { text in
+        withUnsafeTemporaryAllocation(byteCount: Self.headerValueLength, alignment: 1) { text in
             text.initializeMemory(as: UInt8.self, repeating: UInt8(ascii: "-"))
             Hexadecimal.write(0, digits: 2, to: text, at: 0)
             Hexadecimal.write(self.trace.high, digits: 16, to: text, at: 3)

@@ -22,7 +22,7 @@ package struct TraceState {
             // Empty members are allowed and ignored.
             guard !member.isEmpty else { continue }
             self.memberCount += 1
-            if self.memberCount > Self.memberLimit || !Self.isMember(member) { self.isMalformed = true }
+            if self.memberCount > Self.memberLimit || !Self.isValidListMember(member) { self.isMalformed = true }
             guard !self.isMalformed else { return }
         }
     }
@@ -35,7 +35,7 @@ package struct TraceState {
     }
 
     /// Whether a trimmed member is a valid `key=value`.
-    private static func isMember(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
+    private static func isValidListMember(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
         let key = member.prefix { $0 != UInt8(ascii: "=") }
         let value = member.dropFirst(key.count + 1)
         guard let first = key.first, self.isAlphanumeric(first), (1...self.maxKeyOrValueLength).contains(value.count),

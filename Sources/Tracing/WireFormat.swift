@@ -4,12 +4,12 @@
 extension [UInt8] {
     /// Appends a varint.
     mutating func append(varint number: UInt64) {
-        var rest = number
-        while rest >= 0x80 {
-            self.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
+        var remainingBytes = number
+        while remainingBytes >= 0x80 {
+            self.append(UInt8(truncatingIfNeeded: remainingBytes) | 0x80)
+            remainingBytes >>= 7
         }
-        self.append(UInt8(truncatingIfNeeded: rest))
+        self.append(UInt8(truncatingIfNeeded: remainingBytes))
     }
 
     mutating func append(field: Int, _ number: Int) {
@@ -58,10 +58,10 @@ extension [UInt8] {
     /// Returns the encoded size of a length-delimited field with `content` bytes.
     static func length(ofField content: Int) -> Int {
         var size = 2 + content
-        var rest = content >> 7
-        while rest > 0 {
+        var remainingBytes = content >> 7
+        while remainingBytes > 0 {
             size += 1
-            rest >>= 7
+            remainingBytes >>= 7
         }
         return size
     }
@@ -74,30 +74,30 @@ struct ProtobufReader {
         case bytes(ArraySlice<UInt8>)
     }
 
-    private var rest: ArraySlice<UInt8>
+    private var remainingBytes: ArraySlice<UInt8>
 
-    init(_ bytes: ArraySlice<UInt8>) { self.rest = bytes }
+    init(_ bytes: ArraySlice<UInt8>) { self.remainingBytes = bytes }
 
     /// Returns the next field, or nil at the end or on malformed input.
     mutating func next() -> (field: Int, value: Value)? {
-        guard let tag = self.varint(), let field = Int(exactly: tag >> 3) else { return nil }
+        guard let tag = self.readVarint(), let field = Int(exactly: tag >> 3) else { return nil }
         switch tag & 7 {
-        case 0: return self.varint().map { (field, .number($0)) }
-        case 1: return self.take(8).map { (field, .number(Self.fixed($0))) }
+        case 0: return self.readVarint().map { (field, .number($0)) }
+        case 1: return self.take(8).map { (field, .number(Self.decodeFixedWidth($0))) }
         case 2:
-            guard let length = self.varint(), let bytes = Int(exactly: length).flatMap({ self.take($0) }) else {
+            guard let length = self.readVarint(), let bytes = Int(exactly: length).flatMap({ self.take($0) }) else {
                 return nil
             }
             return (field, .bytes(bytes))
-        case 5: return self.take(4).map { (field, .number(Self.fixed($0))) }
+        case 5: return self.take(4).map { (field, .number(Self.decodeFixedWidth($0))) }
         default: return nil
         }
     }
 
-    private mutating func varint() -> UInt64? {
+    private mutating func readVarint() -> UInt64? {
         var number: UInt64 = 0
         for shift in stride(from: UInt64(0), to: 64, by: 7) {
-            guard let byte = self.rest.popFirst() else { return nil }
+            guard let byte = self.remainingBytes.popFirst() else { return nil }
             number |= UInt64(byte & 0x7F) << shift
             if byte < 0x80 { return number }
         }
@@ -105,12 +105,12 @@ struct ProtobufReader {
     }
 
     private mutating func take(_ count: Int) -> ArraySlice<UInt8>? {
-        guard count <= self.rest.count else { return nil }
-        defer { self.rest = self.rest.dropFirst(count) }
-        return self.rest.prefix(count)
+        guard count <= self.remainingBytes.count else { return nil }
+        defer { self.remainingBytes = self.remainingBytes.dropFirst(count) }
+        return self.remainingBytes.prefix(count)
     }
 
-    private static func fixed(_ bytes: ArraySlice<UInt8>) -> UInt64 {
+    private static func decodeFixedWidth(_ bytes: ArraySlice<UInt8>) -> UInt64 {
         bytes.reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 }

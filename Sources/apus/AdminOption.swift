@@ -25,16 +25,17 @@ struct AdminOption: ParsableArguments {
     @OptionGroup var token: TokenOption
 
     /// The admin socket of the first instance of a packaged install.
-    static let packagedSocket = "/run/apus/admin.sock"
+    static let packagedAdminSocketPath = "/run/apus/admin.sock"
 
     var endpoint: Endpoint { self.endpoint(instance: nil) }
 
     /// Returns the `--admin` address, or else the default address of the given instance.
     func endpoint(instance: Int?) -> Endpoint {
         if let given = self.given { return given }
-        if let instance { return Endpoint.unix(Self.packagedSocket).forInstance(instance) }
+        if let instance { return Endpoint.unix(Self.packagedAdminSocketPath).forInstance(instance) }
         // F_OK tests only for existence, not for write permission.
-        return access(Self.packagedSocket, F_OK) == 0 ? .unix(Self.packagedSocket) : Configuration.adminDefault
+        return access(Self.packagedAdminSocketPath, F_OK) == 0
+            ? .unix(Self.packagedAdminSocketPath) : Configuration.adminDefault
     }
 
     /// Calls the admin API.

@@ -19,6 +19,6 @@ struct Apus: AsyncParsableCommand {
 
     static func main() async {
         let written = Array(CommandLine.arguments.dropFirst())
-        await main(CheckCommand.arguments(from: written))
+        await main(CheckCommand.translateCompatibilityArguments(from: written))
     }
 }

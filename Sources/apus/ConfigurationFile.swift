@@ -88,7 +88,7 @@ struct ConfigurationFile: ParsableArguments {
 
     /// Returns an error that suggests `apus import` if the file is another proxy's configuration.
     private static func otherProxyHint(_ bytes: [UInt8], _ path: String) -> String? {
-        let text = YAMLDocument.text(of: bytes)
+        let text = YAMLDocument.lenientlyDecodedText(of: bytes)
         guard let product = SourceProduct.detect(text), product != .envoy || text.contains("static_resources") else {
             return nil
         }

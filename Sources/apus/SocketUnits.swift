@@ -13,7 +13,7 @@ struct SocketUnits {
         "https": [.ip("::", port: 443)],
         "health": [.ip("::", port: 9_902)],
     ]
-    private static let maxSize = 65_536
+    private static let maxUnitFileSize = 65_536
 
     private let directories: [String]
 
@@ -22,7 +22,7 @@ struct SocketUnits {
     }
 
     /// The highest instance number among the enabled `apus@` units, or 1 if none is enabled.
-    var highestInstance: Int {
+    var highestEnabledInstance: Int {
         self.directories.flatMap { HostEnvironment().paths(matching: "\($0)/apus.target.wants/apus@*.service") }
             .compactMap { path in
                 path.split(separator: "@").last.flatMap { Int($0.dropLast(".service".count)) }
@@ -33,7 +33,10 @@ struct SocketUnits {
     /// The host description for `apus import`, or nil unless the package runs under systemd.
     var packagedHost: PackagedHost? {
         guard access("/run/systemd/system", F_OK) == 0, self.hasUnit("apus@.service") else { return nil }
-        return PackagedHost(files: [ConfigurationFile.defaultPath, "/usr/share/apus/apus.yaml"], sockets: self.sockets)
+        return PackagedHost(
+            configurationFiles: [ConfigurationFile.defaultPath, "/usr/share/apus/apus.yaml"],
+            systemdSockets: self.sockets
+        )
     }
 
     private func hasUnit(_ unit: String) -> Bool {
@@ -75,7 +78,11 @@ struct SocketUnits {
             for line in ([path] + dropIns).flatMap(Self.lines(of:)) {
                 if let value = Self.value(of: "FileDescriptorName", in: line) { name = value.isEmpty ? unit : value }
                 guard let value = Self.value(of: key, in: line) else { continue }
-                if value.isEmpty { endpoints = [] } else { endpoints += [Self.endpoint(value)].compactMap { $0 } }
+                if value.isEmpty {
+                    endpoints = []
+                } else {
+                    endpoints += [Self.parseListenAddress(value)].compactMap { $0 }
+                }
             }
             if !endpoints.isEmpty { found[name, default: []] += endpoints }
         }
@@ -83,7 +90,7 @@ struct SocketUnits {
     }
 
     private static func lines(of path: String) -> [Substring] {
-        guard let bytes = try? HostEnvironment().bytes(of: path), bytes.count <= self.maxSize else { return [] }
+        guard let bytes = try? HostEnvironment().bytes(of: path), bytes.count <= self.maxUnitFileSize else { return [] }
         return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
     }
 
@@ -97,7 +104,7 @@ struct SocketUnits {
     /// Parses a listen address.
     ///
     /// A bare port means all addresses.
-    private static func endpoint(_ value: String) -> Endpoint? {
+    private static func parseListenAddress(_ value: String) -> Endpoint? {
         if let port = Int(value) { return (1...65_535).contains(port) ? .ip("::", port: port) : nil }
         return value.hasPrefix("/") ? .unix(value) : Endpoint(text: value)
     }

@@ -23,7 +23,7 @@ struct CORSRulesTests {
     @Test("a response echoes an allowed origin")
     func responses() {
         let rules = CORSRules(
-            origins: [OriginPattern("https://a.example")],
+            allowedOrigins: [OriginPattern("https://a.example")],
             exposedHeaders: ["x-total"],
             allowsCredentials: true
         )
@@ -35,7 +35,7 @@ struct CORSRulesTests {
         )
         #expect(self.text(rules.responseHeaders(to: Array("https://b.example".utf8))) == ["Vary: Origin"])
         #expect(self.text(rules.responseHeaders(to: nil)) == ["Vary: Origin"])
-        let open = CORSRules(origins: nil, allowsCredentials: true)
+        let open = CORSRules(allowedOrigins: nil, allowsCredentials: true)
         #expect(self.text(open.responseHeaders(to: nil)) == ["Access-Control-Allow-Origin: *"])
     }
 
@@ -43,8 +43,8 @@ struct CORSRulesTests {
     func preflights() {
         let vary = "Vary: Origin, Access-Control-Request-Method, Access-Control-Request-Headers"
         let rules = CORSRules(
-            origins: [OriginPattern("https://a.example")],
-            methods: ["GET", "PUT"],
+            allowedOrigins: [OriginPattern("https://a.example")],
+            allowedMethods: ["GET", "PUT"],
             maxAge: 600
         )
         let (put, names) = (Array("PUT".utf8), Array("x-a,x-b".utf8))

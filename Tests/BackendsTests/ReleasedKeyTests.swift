@@ -14,22 +14,22 @@ struct ReleasedKeyTests {
     @Test("the gossip keys of pools, backends and buckets are unchanged", arguments: Release.allCases)
     func packets(release: Release) throws {
         var lines = [
-            "pool web: \(ClusterKeys.pool("web").rawValue)",
-            "backend web/[::1]:80: \(ClusterKeys.backend("[::1]:80", of: "web").rawValue)",
+            "pool web: \(GossipIdentifiers.pool("web").rawValue)",
+            "backend web/[::1]:80: \(GossipIdentifiers.backend("[::1]:80", of: "web").rawValue)",
         ]
         let keys: [(name: String, key: Pool.HashKey?)] = [
             ("all", nil), ("client", .clientIP), ("path", .path), ("field", .header("x-user")),
             ("cookie", .cookie("id")),
         ]
         for (name, key) in keys {
-            let table = TokenBucketTable(sets: 1)
+            let table = TokenBucketTable(setCount: 1)
             let limit = RateLimit(requests: 10, period: .seconds(1), burst: 10, key: key)
-            let limiter = LimiterFactory(listener: "web", table: table).make(limit, route: "2")
+            let limiter = LimiterFactory(listener: "web", table: table).makeLimiter(limit, route: "2")
             let client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
             _ = Sample.withRequest(line: "GET /a HTTP/1.1", headers: ["X-User: u", "Cookie: id=1"]) {
                 limiter?.takeTokenOrDelay(for: RequestView($0, $1, client: client), now: 1)
             }
-            lines += table.takeUnreported(atMost: 8, now: 1).map { "bucket of \(name): \($0.key)" }
+            lines += table.takeUnreportedUsage(atMost: 8, now: 1).map { "bucket of \(name): \($0.key)" }
         }
         #expect(try release.missing(in: "packets/keys.txt", from: lines) == [])
         #expect(lines.count == 7)
@@ -43,17 +43,22 @@ struct ReleasedKeyTests {
             .replacing("$backends", with: "[{name: one, address: \"a:1\"}, {name: two, address: \"b:1\"}]")
         let pools = try Configuration.load(yaml: yaml, file: "") { _ in nil }.pools
         let pool = try #require(pools.first { $0.name == "cart" })
-        let table = StickyTable(try #require(pool.sticky), pool: "cart", backendIndexByTag: pool.backends, ring: ring)
+        let table = StickyTable(
+            try #require(pool.sticky),
+            pool: "cart",
+            backendIndexByTag: pool.backends,
+            keyRing: ring
+        )
         for line in try release.lines(of: "kept/cookies.txt") where line.hasPrefix("cart ") {
             let words = line.split(separator: " ")
             let issued = try #require(UInt32(words[2]))
             let life: UInt32 = 8_760 * 3_600
             func read(at now: UInt32) -> StickySession? {
-                Sample.withRequest(headers: ["Cookie: \(words[3].dropLast())"]) { table.read($0, $1, now: now) }
+                Sample.withRequest(headers: ["Cookie: \(words[3].dropLast())"]) { table.readSession($0, $1, now: now) }
             }
-            for now in [issued, issued + life] { #expect(read(at: now)?.backend == (words[1] == "one" ? 0 : 1)) }
+            for now in [issued, issued + life] { #expect(read(at: now)?.backendIndex == (words[1] == "one" ? 0 : 1)) }
             // The clock may have advanced before the cookie was issued.
-            #expect(read(at: issued + life + 2)?.backend == nil)
+            #expect(read(at: issued + life + 2)?.backendIndex == nil)
         }
     }
 }

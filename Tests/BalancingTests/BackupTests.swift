@@ -51,9 +51,9 @@ struct BackupTests {
         #expect(picked(table, tried: [0, 1, 2, 3]) == [])
         var tried = TriedIndices()
         for index in [0, 1, 2] { tried.insert(index) }
-        #expect(table.hasUntried(than: tried))
+        #expect(table.hasUntriedBackend(than: tried))
         tried.insert(3)
-        #expect(!table.hasUntried(than: tried))
+        #expect(!table.hasUntriedBackend(than: tried))
     }
 
     @Test("requests wait for full backends instead of using backups")
@@ -67,7 +67,7 @@ struct BackupTests {
     @Test("a backup keeps its existing sessions")
     func sessions() {
         let table = table(.roundRobin, backups: [0, 1])
-        #expect(!table.takesNewWork(1))
+        #expect(!table.acceptsNewRequests(1))
         #expect(table.acquire(session: 1))
         #expect(table.load(1).inFlight == 1)
     }

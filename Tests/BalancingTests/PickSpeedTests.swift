@@ -25,8 +25,8 @@ import Testing
         let backends = (0..<count).map { backend("backend-\($0)", maxConnections: maxConnections) }
         let node = SimulatedNode.cluster(3, .leastConnections, backends)[0]
         for backend in node.backends { for _ in 0..<3 + random.below(3) { backend.load.increment() } }
-        let counts = (0..<count).map { WaterFilling.Report.Count(backend: $0, inFlight: 3 + random.below(3)) }
-        let report = WaterFilling.Report(counts: counts, arrivalRate: 1000)
+        let counts = (0..<count).map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: 3 + random.below(3)) }
+        let report = ClusterLoadEstimator.Report(counts: counts, arrivalRate: 1000)
         for member in ["node-1", "node-2"] { node.receive(report, from: member, at: 0) }
         node.refresh(at: 50)
         let plain = PickTable(algorithm: .leastConnections, backends: node.backends)

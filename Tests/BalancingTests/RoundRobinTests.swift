@@ -6,7 +6,7 @@ import Testing
 @Suite struct RoundRobinTests {
     @Test(arguments: 0..<30) func any_window_of_a_period_is_exact(seed: UInt64) {
         let weights = randomWeights(count: 1 + Int(seed) % 12, max: 20, seed: seed)
-        let period = RoundRobinSchedule(weights: weights).turns.count
+        let period = RoundRobinSchedule(weights: weights).backendSequence.count
         let divisor = weights.reduce(0, +) / period
         let pool = TestPool(.roundRobin, weights: weights)
         var picks = (0..<3 * period).compactMap { _ in pool.pick() }[...]
@@ -22,7 +22,7 @@ import Testing
         let weights = randomWeights(count: 2 + Int(seed) % 20, max: 256, seed: seed)
         let total = weights.reduce(0, +)
         var had = [Int](repeating: 0, count: weights.count)
-        for (turn, chosen) in RoundRobinSchedule(weights: weights).turns.enumerated() {
+        for (turn, chosen) in RoundRobinSchedule(weights: weights).backendSequence.enumerated() {
             had[Int(chosen)] += 1
             // In integers: |had - (turn + 1) * weight / total| < 1.
             #expect(weights.indices.allSatisfy { abs(had[$0] * total - (turn + 1) * weights[$0]) < total })
@@ -41,7 +41,7 @@ import Testing
 
     @Test func the_largest_pools_have_a_schedule() {
         let weights = (0..<1000).map { 256 - $0 % 3 }
-        let turns = RoundRobinSchedule(weights: weights).turns
+        let turns = RoundRobinSchedule(weights: weights).backendSequence
         var had = [Int](repeating: 0, count: weights.count)
         for chosen in turns { had[Int(chosen)] += 1 }
         #expect(had == weights)

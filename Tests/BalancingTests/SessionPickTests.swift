@@ -17,7 +17,7 @@ import Testing
             load: BackendLoad(),
             maxConnections: max
         )
-        backend.keepsSessions = keeps
+        backend.servesStickySessions = keeps
         return backend
     }
 

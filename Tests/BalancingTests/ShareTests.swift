@@ -24,11 +24,11 @@ import Testing
     @Test func large_pools_keep_their_schedules_short() {
         let pool = TestPool(.roundRobin, weights: (0..<1000).map { 255 - $0 % 2 })
         pool.update { $0[0].share = 0.1 }
-        #expect((pool.table.localZoneTier.schedule?.turns.count ?? 0) <= 256_000)
+        #expect((pool.table.localZoneTier.schedule?.backendSequence.count ?? 0) <= 256_000)
         let light = TestPool(.roundRobin, weights: Array(repeating: 1, count: 1000))
         light.update { $0[0].share = 0.1 }
-        #expect((light.table.localZoneTier.schedule?.turns.count ?? 0) <= 1 << 16)
-        let counts = light.counts(picks: light.table.localZoneTier.schedule?.turns.count ?? 0)
+        #expect((light.table.localZoneTier.schedule?.backendSequence.count ?? 0) <= 1 << 16)
+        let counts = light.counts(picks: light.table.localZoneTier.schedule?.backendSequence.count ?? 0)
         #expect(counts[0] * 10 <= counts[1] * 2 && counts[0] > 0)
     }
 
@@ -48,8 +48,10 @@ import Testing
         node.update { $0[3].share = 0.1 }
         for now in 0..<310 {
             if isClustered {
-                let counts = node.inFlight.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
-                node.receive(WaterFilling.Report(counts: counts, arrivalRate: 0), from: "node-1", at: now)
+                let counts = node.inFlight.enumerated().map {
+                    ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1)
+                }
+                node.receive(ClusterLoadEstimator.Report(counts: counts, arrivalRate: 0), from: "node-1", at: now)
             }
             node.refresh(at: now)
             node.pick()
@@ -105,41 +107,41 @@ import Testing
     @Test func few_samples_barely_change_the_factor() {
         var factor = SuccessRateWeightFactor()
         #expect(factor.factor == 1)
-        factor.tick(successes: 0, failures: 1)
+        factor.recordInterval(successes: 0, failures: 1)
         #expect(factor.factor >= 0.9)
     }
 
     @Test func a_rare_failure_costs_nothing() {
         var factor = SuccessRateWeightFactor()
-        for _ in 0..<100 { factor.tick(successes: 100, failures: 1) }
+        for _ in 0..<100 { factor.recordInterval(successes: 100, failures: 1) }
         #expect(factor.factor == 1)
     }
 
     @Test(arguments: [0.1, 0.3, 0.5]) func factor_is_the_squared_success_rate(part: Double) {
         var factor = SuccessRateWeightFactor()
         for _ in 0..<40 {
-            factor.tick(successes: Int(1000 * (1 - part)), failures: Int(1000 * part))
+            factor.recordInterval(successes: Int(1000 * (1 - part)), failures: Int(1000 * part))
         }
         #expect(abs(Double(factor.factor) - (1 - part) * (1 - part)) < 0.03)
     }
 
     @Test func failing_backend_keeps_the_minimum_and_recovers() {
         var factor = SuccessRateWeightFactor()
-        for _ in 0..<40 { factor.tick(successes: 0, failures: 100) }
+        for _ in 0..<40 { factor.recordInterval(successes: 0, failures: 100) }
         #expect(factor.factor == SuccessRateWeightFactor.minimum)
         // With 5 % of the traffic and no failures, the backend recovers within ten seconds.
-        for _ in 0..<40 { factor.tick(successes: 5, failures: 0) }
+        for _ in 0..<40 { factor.recordInterval(successes: 5, failures: 0) }
         #expect(factor.factor >= 0.6)
-        for _ in 0..<20 { factor.tick(successes: 50, failures: 0) }
+        for _ in 0..<20 { factor.recordInterval(successes: 50, failures: 0) }
         #expect(factor.factor == 1)
     }
 
     @Test func only_significant_changes_are_reported() {
         var factor = SuccessRateWeightFactor()
         let changes = [
-            factor.tick(successes: 1000, failures: 1),
-            factor.tick(successes: 1000, failures: 500),
-            factor.tick(successes: -5, failures: -5),
+            factor.recordInterval(successes: 1000, failures: 1),
+            factor.recordInterval(successes: 1000, failures: 500),
+            factor.recordInterval(successes: -5, failures: -5),
         ]
         #expect(changes == [false, true, false])
     }
@@ -152,7 +154,7 @@ import Testing
         load.recordCompletion(nanoseconds: 2_000_000)
         load.recordCompletion(nanoseconds: 3_000_000, isFailure: true)
         #expect(load.inFlight == 1)
-        #expect(load.totals == BackendLoad.Totals(completedCount: 2, nanoseconds: 5_000_000, failureCount: 1))
+        #expect(load.totals == BackendLoad.Totals(completedCount: 2, totalNanoseconds: 5_000_000, failureCount: 1))
         load.decrement()
         #expect(load.totals.completedCount == 2)
     }

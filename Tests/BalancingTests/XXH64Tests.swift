@@ -54,9 +54,9 @@ import Testing
     }
 }
 
-@Suite struct ClientKeyTests {
+@Suite struct ClientAddressHashTests {
     private func key(_ bytes: [UInt8]) -> UInt64 {
-        bytes.withUnsafeBytes { ClientKey.key(address: $0) }
+        bytes.withUnsafeBytes { ClientAddressHash.key(address: $0) }
     }
 
     @Test func a_mapped_ipv4_client_is_the_same_client() {

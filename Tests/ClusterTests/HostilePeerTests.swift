@@ -140,7 +140,7 @@ struct HostilePeerTests {
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let asking = MemberIdentity(name: "asking", epoch: 5)
-        let max = GossipSettings().maxTransfer
+        let max = GossipSettings().maxTransferBytes
         var sealer = PacketSealer(localIdentity: asking, cluster: "test", security: .sealed(ring), maxTransfer: max)
         // An authentic but meaningless request is accepted, and the connection is then closed.
         let sealed = sealer.sealRequest([1])

@@ -88,7 +88,7 @@ struct KeyTests {
                     case [2, 1]: try directory.writeKeys(2, 1, name: "\(node.name).key")
                     default: try directory.writeKeys(2, name: "\(node.name).key")
                     }
-                    let keys = try #require(try node.service.readKeys())
+                    let keys = try #require(try node.service.readKeyFile())
                     node.service.replaceKeys(keys)
                     // All nodes can communicate at every step of the rotation.
                     weight += 1
@@ -115,7 +115,7 @@ struct KeyTests {
         try await withNodes([one]) {
             let before = await one.service.report().keyID
             try directory.write("cluster.key", "nonsense\n")
-            #expect(throws: KeyFileError.self) { try one.service.readKeys() }
+            #expect(throws: KeyFileError.self) { try one.service.readKeyFile() }
             #expect(await one.service.report().keyID == before)
         }
         #expect(throws: KeyFileError.self) { _ = try TestNode("two", security: .keyFile("\(directory.path)/none")) }

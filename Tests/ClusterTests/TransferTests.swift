@@ -25,7 +25,7 @@ struct TransferTests {
     /// A valid request of about this size from an unknown node to an insecure cluster.
     private func request(_ name: String, size: Int) throws -> [UInt8] {
         let own = MemberIdentity(name: name, epoch: 5)
-        let max = GossipSettings().maxTransfer
+        let max = GossipSettings().maxTransferBytes
         var sealer = PacketSealer(localIdentity: own, cluster: "test", security: .insecure, maxTransfer: max)
         let sealed = sealer.sealRequest([UInt8](repeating: 0, count: size))
         let frame = try #require(sealed).frame
@@ -105,7 +105,7 @@ struct TransferTests {
     @Test("incomplete requests share a memory limit, and the largest is evicted")
     func sharedMemory() async throws {
         var settings = TestNode.gossip
-        settings.maxTransfer = 1 << 20
+        settings.maxTransferBytes = 1 << 20
         let node = try TestNode("one", gossip: settings)
         let place = try await node.start()
         try await withNodes([node]) {
@@ -135,7 +135,7 @@ struct TransferTests {
         let loop = MultiThreadedEventLoopGroup.singleton.next()
         let address = try SocketAddress(ipAddress: silent.seed.host, port: silent.seed.port)
         let begun = try await loop.submit {
-            let client = GossipTCPClient(maxFrame: 1_000, timeout: .seconds(30), eventLoop: loop)
+            let client = GossipTCPClient(maxFrameSize: 1_000, timeout: .seconds(30), eventLoop: loop)
             let begun = (0..<GossipTCPClient.maxExchanges + 3).map { _ in
                 client.startExchange(to: address, request: [1], precheck: { _ in nil }, completion: { _ in })
             }

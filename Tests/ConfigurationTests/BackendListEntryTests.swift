@@ -122,9 +122,9 @@ struct BackendListEntryTests {
         var listed = BackendListEntry(name: "a", address: .host("a", port: 1))
         var expected = template
         (expected.name, expected.address) = ("a", .host("a", port: 1))
-        #expect(listed.backend(template) == expected)
+        #expect(listed.makeBackend(template) == expected)
         (listed.weight, listed.backup) = (0, 0)
         (expected.weight, expected.backup) = (0, 0)
-        #expect(listed.backend(template) == expected)
+        #expect(listed.makeBackend(template) == expected)
     }
 }

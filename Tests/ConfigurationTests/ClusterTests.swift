@@ -29,7 +29,7 @@ import Testing
         let cluster = try load(Sample.root("cluster: {insecure: true, address: 127.0.0.1:0}")).cluster
         #expect(cluster?.address == .ip("127.0.0.1", port: 0))
         #expect(cluster?.forInstance(3).address == .ip("127.0.0.1", port: 0))
-        #expect(cluster?.maxInstance == .max)
+        #expect(cluster?.maxInstanceNumber == .max)
     }
 
     @Test func instancesGetConsecutivePorts() {
@@ -44,9 +44,9 @@ import Testing
 
     @Test func portRangeLimitsInstances() {
         var cluster = Example.cluster
-        #expect(cluster.maxInstance == 65_535 - 7_946 + 1)
+        #expect(cluster.maxInstanceNumber == 65_535 - 7_946 + 1)
         cluster.advertise = .ip("10.0.0.5", port: 65_534)
-        #expect(cluster.maxInstance == 2)
+        #expect(cluster.maxInstanceNumber == 2)
         #expect(cluster.forInstance(2).advertise == .ip("10.0.0.5", port: 65_535))
         // An out-of-range instance clamps the port.
         #expect(cluster.forInstance(100).advertise == .ip("10.0.0.5", port: 65_535))

@@ -368,6 +368,6 @@ extension Listener {
         let exact = dynamicRoutes.dropLast(wider.count).flatMap(\.routes).sorted {
             "\($0.match.hosts)" < "\($1.match.hosts)"
         }
-        return leadingRoutes + exact + wider.flatMap(\.routes)
+        return routesWithoutCatchAll + exact + wider.flatMap(\.routes)
     }
 }

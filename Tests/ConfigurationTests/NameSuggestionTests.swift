@@ -21,14 +21,14 @@ import Testing
     }
 
     private func distance(_ one: [UInt8], _ other: [UInt8]) -> Int {
-        NameSuggestion.distance(one, other, limit: 100) ?? .max
+        NameSuggestion.editDistance(one, other, limit: 100) ?? .max
     }
 
     @Test func distanceIsGivenUpAboveItsLimitOnly() {
         let (word, other) = (Array("health_check".utf8), Array("wealth_cheque".utf8))
         #expect(distance(word, other) == 4)
-        #expect(NameSuggestion.distance(word, other, limit: 4) == 4)
-        #expect(NameSuggestion.distance(word, other, limit: 3) == nil)
+        #expect(NameSuggestion.editDistance(word, other, limit: 4) == 4)
+        #expect(NameSuggestion.editDistance(word, other, limit: 3) == nil)
     }
 
     @Test func distanceIsSymmetricZeroForEqualsAndOneForOneTypo() {

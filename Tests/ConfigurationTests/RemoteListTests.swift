@@ -64,6 +64,6 @@ struct RemoteListTests {
         var local = BackendListEntry(name: "unix:/a", address: .unix(#"/run/a "b"\c"#))
         local.backup = 0
         let list = [full, local, BackendListEntry(name: "[::1]:1", address: .ip("::1", port: 1))]
-        #expect(try BackendListEntry.list(bytes: BackendListEntry.text(of: list), file: "") == list)
+        #expect(try BackendListEntry.list(bytes: BackendListEntry.serializedYAML(of: list), file: "") == list)
     }
 }

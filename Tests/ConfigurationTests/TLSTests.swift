@@ -81,7 +81,7 @@ import Testing
     @Test func omittedKeysHaveDefaults() throws {
         let tls = try #require(try load(Sample.listener("tls: {certificates: [/a.pem]}")).listeners[0].tls)
         #expect(tls.minimumVersion == .version12)
-        #expect(tls.ciphers == TLSCiphers.intermediate)
+        #expect(tls.ciphers == TLSCiphers.mozillaIntermediate)
         #expect(tls.clientCertificates == nil && tls.hsts == nil)
         #expect(tls.handshakes == .init(limit: 1_024, timeout: .seconds(10)))
         let pool = try load(Sample.pool("tls: {}")).pools[0].tls

@@ -154,7 +154,7 @@ struct AdminAccessPolicyTests {
             try await ServerHarness.with(server(tokens: tokens)) { endpoint in
                 try await ServerHarness.blocking {
                     let client = AdminClient(of: endpoint, token: Self.token)
-                    let (status, report) = (try client.status(), try client.checkMembers().report)
+                    let (status, report) = (try client.status(), try client.checkConnectivity().report)
                     #expect(status == Fixtures.status && report == Self.report)
                     let rejection = AdminClientError.rejected(
                         status: 401,

@@ -12,7 +12,7 @@ struct BackendListCommandTests {
         change: .added,
         weight: 2,
         origin: "lb-1",
-        expiresSeconds: 90.5
+        secondsUntilExpiry: 90.5
     )
 
     /// Sends commands to a server with a fixed outcome, and returns what it received and what the client got.
@@ -79,7 +79,7 @@ struct BackendListCommandTests {
     func report() async throws {
         var sources = Fixtures.sources()
         var removed = Self.addition
-        (removed.change, removed.weight, removed.expiresSeconds) = (.removed, nil, nil)
+        (removed.change, removed.weight, removed.secondsUntilExpiry) = (.removed, nil, nil)
         let additions = [Self.addition, removed]
         sources.backendListOverrides = { additions }
         let response = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, sources)) { endpoint in
@@ -128,8 +128,8 @@ struct BackendListCommandTests {
 
     @Test("a pool name round-trips through the backend list path", arguments: ["web", "a b", "ä%"])
     func path(name: String) throws {
-        #expect(BackendListPath.matches(BackendListPath.text(name)))
-        #expect(try BackendListPath.pool(in: BackendListPath.text(name)) == name)
+        #expect(BackendListPath.matches(BackendListPath.encodedPath(name)))
+        #expect(try BackendListPath.poolName(in: BackendListPath.encodedPath(name)) == name)
     }
 
     @Test(

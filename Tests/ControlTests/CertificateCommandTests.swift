@@ -10,9 +10,9 @@ struct CertificateCommandTests {
         CertificateReport(
             name: "*.a.example",
             issuer: "CN=E7",
-            expiresSeconds: 86_400,
-            renewalSeconds: 0,
-            orderedBy: "lb-2",
+            secondsUntilExpiry: 86_400,
+            secondsUntilRenewal: 0,
+            orderingMember: "lb-2",
             failures: 0,
             error: nil,
             challengeType: "dns-01"
@@ -20,9 +20,9 @@ struct CertificateCommandTests {
         CertificateReport(
             name: "b.example",
             issuer: nil,
-            expiresSeconds: nil,
-            renewalSeconds: 60,
-            orderedBy: nil,
+            secondsUntilExpiry: nil,
+            secondsUntilRenewal: 60,
+            orderingMember: nil,
             failures: 1,
             error: "no address"
         ),

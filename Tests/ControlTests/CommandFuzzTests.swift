@@ -19,7 +19,7 @@ struct CommandFuzzTests {
             let path = BackendPath(pool: maker.element(Self.names), backend: name.isEmpty ? "a" : name)
             try #require(try BackendPath(path.text) == path, "\(path)")
             try #require(path.text.utf8.allSatisfy { (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "?") })
-            try #require(try MemberPath.name(in: MemberPath.text(path.backend)) == path.backend)
+            try #require(try MemberPath.memberName(in: MemberPath.encodedPath(path.backend)) == path.backend)
             let changed = maker.mutated(
                 path.text,
                 changes: 2,
@@ -76,7 +76,7 @@ struct CommandFuzzTests {
                 return .done
             }
         )
-        let table = RouteTable(routes: ControlRoutes.admin(sources), logger: ServerHarness.logger)
+        let table = RouteTable(routes: ControlRoutes.adminRoutes(sources), logger: ServerHarness.logger)
         let paths = [
             "/v1/pools/api/backends/one", "/v1/pools/api/backends/two", "/v1/node", "/v1/reload", "/v1/members/lb-1",
             "/v1/members/check",

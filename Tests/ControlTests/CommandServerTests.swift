@@ -101,7 +101,7 @@ struct CommandServerTests {
             passingPathCount: 2,
             failedPaths: [.init(from: "lb-1", to: "lb-2", udp: nil, tcp: false)]
         )
-        let response = try await with(Fixtures.sources(checkMembers: { report })) { try $0.checkMembers() }
+        let response = try await with(Fixtures.sources(checkMembers: { report })) { try $0.checkConnectivity() }
         #expect(response.report == report)
         #expect(
             String(decoding: response.json, as: UTF8.self)
@@ -109,7 +109,7 @@ struct CommandServerTests {
                 + #""members":[{"address":"10.0.0.5:7946","answer":"older","living":true,"name":"lb-1"}],"passing":2}"#
                 + "\n"
         )
-        let rejection = try await with(Fixtures.sources()) { client in failure { _ = try client.checkMembers() } }
+        let rejection = try await with(Fixtures.sources()) { client in failure { _ = try client.checkConnectivity() } }
         #expect(rejection == .rejected(status: 503, message: "this node is not currently in a cluster"))
     }
 

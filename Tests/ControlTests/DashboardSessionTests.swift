@@ -13,14 +13,14 @@ struct DashboardSessionTests {
         method: HTTPMethod = .GET,
         host: String = "127.0.0.1:9900",
         _ fields: (String, String)...
-    ) -> DashboardSession.Verdict {
+    ) -> DashboardSession.AuthorizationResult {
         let headers = HTTPHeaders([("Host", host)] + fields)
         return visitor.authorize(
             ControlRequest(HTTPRequestHead(version: .http1_1, method: method, uri: uri, headers: headers))
         )
     }
 
-    private func isRefused(_ decision: DashboardSession.Verdict) -> Bool {
+    private func isRefused(_ decision: DashboardSession.AuthorizationResult) -> Bool {
         if case .reject = decision { true } else { false }
     }
 

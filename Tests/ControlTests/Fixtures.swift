@@ -91,7 +91,7 @@ enum Fixtures {
             override: override,
             setNodeDrain: nodeDrain,
             forgetMember: forgetMember,
-            checkMembers: checkMembers,
+            checkConnectivity: checkMembers,
             reload: reload,
             metrics: { [.init(name: "apus_x", help: "X.", kind: .gauge, samples: [.init(.integer(1))])] },
             readiness: { readiness },

@@ -31,14 +31,14 @@ struct JSONWriterTests {
 
     /// Encodes nested containers manually.
     private struct Nested: Encodable {
-        enum CodingKeys: String, CodingKey { case z, list, a }
+        enum CodingKeys: String, CodingKey { case z, trustList = "list", a }
 
         func encode(to encoder: any Encoder) throws {
             var object = encoder.container(keyedBy: CodingKeys.self)
             var inner = object.nestedContainer(keyedBy: CodingKeys.self, forKey: .z)
             try inner.encode(1, forKey: .z)
             try inner.encode(2, forKey: .a)
-            var list = object.nestedUnkeyedContainer(forKey: .list)
+            var list = object.nestedUnkeyedContainer(forKey: .trustList)
             try list.encode("first")
             var element = list.nestedContainer(keyedBy: CodingKeys.self)
             try element.encode(3, forKey: .a)

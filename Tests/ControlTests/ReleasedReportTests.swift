@@ -85,7 +85,7 @@ struct ReleasedReportTests {
     private static func document(_ report: NodeReport) throws -> String {
         var overview = ClusterOverview()
         (overview.node, overview.report) = ("lb-1", report)
-        overview.report.begin(as: "lb-1")
+        overview.report.beginClusterTotal(as: "lb-1")
         let text = String(decoding: try JSONDocument.encode(overview).dropLast(), as: UTF8.self)
         return text.replacing(Self.added, with: "")
     }

@@ -24,7 +24,7 @@ struct ServerLifecycleTests {
         try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             let second = ServerHarness.health(endpoint)
             let expected = ControlServerError(
-                endpoint: "health",
+                serverName: "health",
                 address: endpoint,
                 reason: .cannotBind(errno: EADDRINUSE)
             )
@@ -40,7 +40,11 @@ struct ServerLifecycleTests {
             var addresses = [ServerHarness.loopback, ServerHarness.loopback]
             addresses.insert(taken, at: place)
             let server = ServerHarness.admin(addresses[0], access: .init(otherAddresses: Array(addresses[1...])))
-            let expected = ControlServerError(endpoint: "admin", address: taken, reason: .cannotBind(errno: EADDRINUSE))
+            let expected = ControlServerError(
+                serverName: "admin",
+                address: taken,
+                reason: .cannotBind(errno: EADDRINUSE)
+            )
             let run = Task { try await server.run() }
             await #expect(throws: expected) { try await server.boundAddress }
             await #expect(throws: expected) { try await run.value }
@@ -78,7 +82,8 @@ struct ServerLifecycleTests {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in
                 let second = ServerHarness.admin(.unix(path))
-                await #expect(throws: ControlServerError(endpoint: "admin", address: endpoint, reason: .socketInUse)) {
+                await #expect(throws: ControlServerError(serverName: "admin", address: endpoint, reason: .socketInUse))
+                {
                     try await second.run()
                 }
                 let status = try await ServerHarness.blocking { try AdminClient(of: endpoint).status() }
@@ -92,7 +97,7 @@ struct ServerLifecycleTests {
         try await ServerHarness.withSocketPath { path in
             close(open(path, O_WRONLY | O_CREAT, 0o600))
             let server = ServerHarness.admin(.unix(path))
-            await #expect(throws: ControlServerError(endpoint: "admin", address: .unix(path), reason: .notASocket)) {
+            await #expect(throws: ControlServerError(serverName: "admin", address: .unix(path), reason: .notASocket)) {
                 try await server.run()
             }
             #expect(access(path, F_OK) == 0)
@@ -105,8 +110,9 @@ struct ServerLifecycleTests {
         await server.stop()
         await server.stop()
         try await server.run()
-        await #expect(throws: ControlServerError(endpoint: "admin", address: ServerHarness.loopback, reason: .stopped))
-        {
+        await #expect(
+            throws: ControlServerError(serverName: "admin", address: ServerHarness.loopback, reason: .stopped)
+        ) {
             try await server.boundAddress
         }
     }

@@ -124,7 +124,7 @@ struct TextTests {
     func age(seconds: Double?, text: String) {
         var member = Fixtures.members[0]
         member.ageSeconds = seconds
-        #expect(ReportFormatter.age(of: member) == text)
+        #expect(ReportFormatter.lastReportAge(of: member) == text)
     }
 
     @Test("the cluster summary shows its encryption state")

@@ -13,7 +13,7 @@ struct TokenFileTests {
         ]
     )
     func good(text: String, tokens: [String]) throws {
-        #expect(try TokenFile.tokens(in: Array(text.utf8), of: "t") == tokens)
+        #expect(try TokenFile.parseTokens(in: Array(text.utf8), of: "t") == tokens)
     }
 
     @Test(
@@ -29,7 +29,7 @@ struct TokenFileTests {
     )
     func bad(text: String, message: String) {
         do throws(TokenFile.LoadError) {
-            _ = try TokenFile.tokens(in: Array(text.utf8), of: "t")
+            _ = try TokenFile.parseTokens(in: Array(text.utf8), of: "t")
             Issue.record("taken")
         } catch {
             #expect(error.description.hasPrefix(message))
@@ -70,7 +70,7 @@ struct TokenFileTests {
         try await checkProperty(1_000) { maker in
             let changed = maker.mutated(text, pieces: ["\n", "#", " ", "\0", "é", "secret\n"])
             do throws(TokenFile.LoadError) {
-                let tokens = try TokenFile.tokens(in: Array(changed.utf8), of: "t")
+                let tokens = try TokenFile.parseTokens(in: Array(changed.utf8), of: "t")
                 let isGood = tokens.allSatisfy { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }
                 if tokens.isEmpty || !isGood { throw TokenFile.LoadError(description: "secret") }
             } catch {

@@ -13,7 +13,7 @@ import Testing
             #expect(reader.take(tag: 4) == content[...])
             let last = reader.takeAny()
             #expect(last?.whole == [5, 0] && last?.content == [])
-            #expect(reader.takeAny() == nil && reader.rest == [])
+            #expect(reader.takeAny() == nil && reader.remainingBytes == [])
         }
     }
 
@@ -22,7 +22,7 @@ import Testing
     ])
     func truncated_input_is_rejected(bytes: [UInt8]) {
         var reader = DERReader(bytes[...])
-        #expect(reader.takeAny() == nil && reader.rest == bytes[...])
+        #expect(reader.takeAny() == nil && reader.remainingBytes == bytes[...])
     }
 
     @Test func identifiers_are_written_with_dots() {

@@ -56,19 +56,19 @@ import Testing
     }
 }
 
-@Suite struct EphemeralSealTests {
+@Suite struct EphemeralEncryptionTests {
     @Test func public_key_matches_OpenSSL() throws {
         // OpenSSL's result for the same private key.
         let secret = "77076d0a7318a57d3c16c17251b26645df4c2f92ebc0992ac177fba51db92c2a"
-        let offer = try #require(EphemeralSeal.Offer(secret: bytes(secret)))
+        let offer = try #require(EphemeralEncryption.KeyPair(secret: bytes(secret)))
         #expect(hex(offer.publicKey) == "f8a9535a2d2ff605e8e144d54f4ef5c62313a2055dbb21fddd3fd9c299eb015d")
     }
 
     @Test func only_the_offer_opens_what_was_sealed_for_it() throws {
-        let offer = try #require(EphemeralSeal.Offer(secret: Array(1...32)))
-        let other = try #require(EphemeralSeal.Offer(secret: Array(2...33)))
+        let offer = try #require(EphemeralEncryption.KeyPair(secret: Array(1...32)))
+        let other = try #require(EphemeralEncryption.KeyPair(secret: Array(2...33)))
         let plain = Array("a private key".utf8)
-        let sealed = try #require(EphemeralSeal.seal(plain, for: offer.publicKey, secret: Array(3...34)))
+        let sealed = try #require(EphemeralEncryption.seal(plain, for: offer.publicKey, secret: Array(3...34)))
         #expect(offer.open(sealed) == plain)
         #expect(other.open(sealed) == nil)
         #expect(!sealed.containsSequence(plain))
@@ -79,8 +79,8 @@ import Testing
         }
         #expect(offer.open(Array(sealed.prefix(20))) == nil)
         // An all-zero public key would give a predictable shared secret.
-        #expect(EphemeralSeal.seal(plain, for: [UInt8](repeating: 0, count: 32), secret: Array(3...34)) == nil)
-        #expect(EphemeralSeal.seal(plain, for: [1, 2], secret: Array(3...34)) == nil)
+        #expect(EphemeralEncryption.seal(plain, for: [UInt8](repeating: 0, count: 32), secret: Array(3...34)) == nil)
+        #expect(EphemeralEncryption.seal(plain, for: [1, 2], secret: Array(3...34)) == nil)
     }
 }
 

@@ -16,7 +16,7 @@ struct DemoScriptTests {
         let script = DemoScript(seconds: seconds)
         let difference = length(script) - .seconds(seconds)
         #expect(difference < .milliseconds(1) && difference > .milliseconds(-1))
-        #expect(script.steps.allSatisfy { $0.length >= $0.scenario.minLength })
+        #expect(script.steps.allSatisfy { $0.length >= $0.scenario.minDuration })
         #expect(!script.repeats)
     }
 
@@ -52,6 +52,6 @@ struct DemoScriptTests {
         let script = DemoScript(seconds: nil)
         #expect(script.repeats && script.omittedScenarios.isEmpty)
         #expect(script.steps.map(\.scenario) == DemoScenario.allCases)
-        #expect(script.steps.map(\.length) == DemoScenario.allCases.map(\.length))
+        #expect(script.steps.map(\.length) == DemoScenario.allCases.map(\.preferredDuration))
     }
 }

@@ -6,8 +6,8 @@ import Testing
 struct DemoSummaryTests {
     private static let comparison = DemoComparison(
         rate: 400,
-        clustered: .init(seconds: 5.04, responses: 2_000, maxOverMean: 1.052, p50: 45_000, p99: 180_400),
-        standalone: .init(seconds: 5, responses: 1_990, maxOverMean: nil, p50: 50_000, p99: 412_000)
+        clustered: .init(seconds: 5.04, responses: 2_000, peakToMeanLoad: 1.052, p50: 45_000, p99: 180_400),
+        standalone: .init(seconds: 5, responses: 1_990, peakToMeanLoad: nil, p50: 50_000, p99: 412_000)
     )
 
     private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = [])
@@ -15,9 +15,9 @@ struct DemoSummaryTests {
     {
         var load = LoadResults()
         load.responsesByStatusClass = [0, 12_340, 0, 0, 5]
-        load.lostToKill = 7
+        load.requestsLostToNodeKill = 7
         load.noResponseCount = 2
-        load.failedOver = 31
+        load.failoverCount = 31
         var line = DemoBackendReport()
         line.requests = 100
         let backends = DemoBackendKind.allCases.map { (kind: $0, line: line) }

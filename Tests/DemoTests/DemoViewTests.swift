@@ -42,12 +42,12 @@ struct DemoViewTests {
         var load = LoadResults()
         load.responsesByStatusClass = [0, requests, 0, 0, failures]
         load.responsesByNode = [requests, 0, requests / 2]
-        load.lostToKill = 3
+        load.requestsLostToNodeKill = 3
         return DemoView.Snapshot(
             time: Self.start + time,
             dashboardURL: "http://127.0.0.1:3/",
             nodes: ["node-1", "node-2", "node-3"],
-            observer: "node-1",
+            observingNodeName: "node-1",
             members: [member("node-1", .alive), member("node-2", .dead), member("node-3", .alive)],
             reports: [
                 [report(.steady, .up, local: 7, cluster: 9), report(.flaky, .down, local: 0, cluster: 0)], nil,
@@ -118,7 +118,7 @@ struct DemoViewTests {
             from: [["steady": 10, "slow": 10], ["steady": 0, "slow": 0], ["steady": 500, "slow": 0]],
             to: [["steady": 70, "slow": 50], ["steady": 3, "slow": 2], ["steady": 30, "slow": 10]]
         )
-        let text = split.text(of: .steady, by: ["a", "b", "c"])
+        let text = split.formatShare(of: .steady, by: ["a", "b", "c"])
         #expect(text == "60 % at a, 3 of 5 at b, 75 % at c")
     }
 }

@@ -12,7 +12,7 @@ struct LoadEvennessTests {
     private func evenness(_ backends: [[Int]], weights: [Int]) -> Double? {
         var evenness = LoadEvenness(weights: weights, ticks: 100...200)
         for (index, counts) in backends.enumerated() { evenness.add(samples(counts), of: index) }
-        return evenness.maxOverMean
+        return evenness.peakToMeanLoad
     }
 
     @Test("equal loads are even, whatever they are")
@@ -38,13 +38,13 @@ struct LoadEvennessTests {
     @Test("idle, incomplete and out-of-window ticks are ignored")
     func ignored() throws {
         var evenness = LoadEvenness(weights: [1, 1], ticks: 100...200)
-        #expect(evenness.maxOverMean == nil)
+        #expect(evenness.peakToMeanLoad == nil)
         evenness.add(samples([0, 7, 2]), of: 0)
         evenness.add(samples([0]), of: 1)
         evenness.add(samples([2], from: 102), of: 1)
         evenness.add(samples([9], from: 201), of: 0)
         evenness.add(samples([0], from: 201), of: 1)
-        #expect(try #require(evenness.maxOverMean) == 1)
+        #expect(try #require(evenness.peakToMeanLoad) == 1)
     }
 
     @Test("a backend report round-trips through its line format")

@@ -22,7 +22,7 @@ struct LoadStatisticsTests {
         statistics.recordLost(onPurpose: true)
         statistics.recordLost(onPurpose: false)
         #expect(
-            statistics.current.lostToKill == 2 && statistics.current.noResponseCount == 1
+            statistics.current.requestsLostToNodeKill == 2 && statistics.current.noResponseCount == 1
                 && statistics.current.failures == 1
         )
     }

@@ -13,7 +13,7 @@ extension FuzzTarget {
     } parse: { input in
         let lines = input.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
         guard lines.count == 2 else { return false }
-        _ = (PatternConversion.remedy(forPath: lines[0]), PatternConversion.regex(forValue: lines[0]))
+        _ = (PatternConversion.suggestedPattern(forPath: lines[0]), PatternConversion.regex(forValue: lines[0]))
         let rewritten = Pattern(kind: .regexSearch, text: lines[0]).regex
         guard let search = try? RegularExpression(lines[0], isUnanchored: true),
             let full = try? RegularExpression(rewritten)
@@ -75,7 +75,7 @@ extension FuzzTarget {
             + utf8(middlewares.map { "\(router).rule=Host(`a.test`)\n\(router).middlewares=m\n\(middleware).\($0)" })
             + utf8(keys.map { "apus.route.match.host=a.test\napus.\($0)" })
     } parse: { input in
-        let network = Container.Network(name: "default", address: "10.0.0.2", isShared: true)
+        let network = Container.Network(name: "default", address: "10.0.0.2", isSharedWithNode: true)
         let container = Container(
             name: "web",
             labels: pairs(input),

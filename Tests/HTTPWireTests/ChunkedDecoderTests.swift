@@ -174,7 +174,7 @@ struct ChunkedDecoderTests {
     @Test("a size line is limited")
     func sizeLineLimit() {
         let longest = "5;" + String(repeating: "a", count: 252) + "\r\n"
-        #expect(longest.utf8.count == ChunkedDecoder.maxSizeLine)
+        #expect(longest.utf8.count == ChunkedDecoder.maxSizeLineLength)
         #expect(decode(longest).error == nil)
         #expect(decode("5;" + String(repeating: "a", count: 253) + "\r\n").error == .sizeLineTooLong)
         #expect(decode("5;" + String(repeating: "a", count: 254)).error == .sizeLineTooLong)

@@ -13,7 +13,7 @@ struct DotSegmentsTests {
     }
 
     private func occur(in path: String) -> Bool {
-        Array(path.utf8).withUnsafeBytes { DotSegments.occur(in: $0) }
+        Array(path.utf8).withUnsafeBytes { DotSegments.arePresent(in: $0) }
     }
 
     @Test(

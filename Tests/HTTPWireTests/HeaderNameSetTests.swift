@@ -31,7 +31,9 @@ import Testing
             host: nil,
             path: nil
         )
-        #expect(changes.replaces("X-SET"))
-        #expect(!changes.replaces("x-removed") && !changes.replaces("x-added") && !changes.replaces("x"))
+        #expect(changes.replacesHeader("X-SET"))
+        #expect(
+            !changes.replacesHeader("x-removed") && !changes.replacesHeader("x-added") && !changes.replacesHeader("x")
+        )
     }
 }

@@ -37,7 +37,9 @@ struct PathFuzzTests {
         }
     }
 
-    private func hasDotSegments(_ path: String) -> Bool { withGuardedBytes(path.utf8) { DotSegments.occur(in: $0) } }
+    private func hasDotSegments(_ path: String) -> Bool {
+        withGuardedBytes(path.utf8) { DotSegments.arePresent(in: $0) }
+    }
 
     @Test("dot segments are resolved as RFC 3986 says, and never lead to two slashes at the beginning")
     func dotSegments() async throws {

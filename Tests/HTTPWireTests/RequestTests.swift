@@ -14,7 +14,7 @@ struct RequestTests {
         #expect(request.method == .post)
         #expect(head.text(request.methodName) == "POST")
         #expect(head.text(request.target) == "/a/b?c=d&e")
-        #expect(request.form == .origin)
+        #expect(request.targetForm == .origin)
         #expect(head.text(request.path) == "/a/b")
         #expect(head.text(request.query) == "c=d&e")
         #expect(request.hasQuery)
@@ -57,7 +57,7 @@ struct RequestTests {
     )
     func absoluteForm(_ target: String, authority: String, host: String, path: String, query: String) throws {
         let head = try #require(ParsedHead(request: "GET \(target) HTTP/1.1\r\nHost: other\r\n\r\n"))
-        #expect(head.request.form == .absolute)
+        #expect(head.request.targetForm == .absolute)
         #expect(head.text(head.request.authority) == authority)
         #expect(head.text(head.request.host) == host)
         #expect(head.text(head.request.path) == path)
@@ -67,7 +67,7 @@ struct RequestTests {
     @Test("the asterisk form belongs to OPTIONS")
     func asteriskForm() throws {
         let head = try #require(ParsedHead(request: "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n"))
-        #expect(head.request.form == .asterisk)
+        #expect(head.request.targetForm == .asterisk)
         #expect(head.text(head.request.path) == "*")
     }
 
@@ -171,7 +171,7 @@ struct RequestTests {
 
     private func classified(_ name: String) throws -> KnownHeader {
         let head = try #require(ParsedHead(response: "HTTP/1.1 200 OK\r\n\(name): \(validValue(name))\r\n\r\n"))
-        return head.parser.header(0).known
+        return head.parser.header(0).knownHeader
     }
 
     private func validValue(_ name: String) -> String {

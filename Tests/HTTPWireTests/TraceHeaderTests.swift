@@ -41,7 +41,7 @@ struct TraceHeaderTests {
     @Test("a route that removes traceparent takes precedence")
     func removed() throws {
         let headers = HeaderEdits(droppedNames: ["traceparent"], lines: [])
-        let changes = RequestChanges(headers: headers, host: nil, path: nil, prefix: "")
+        let changes = RequestChanges(headers: headers, host: nil, path: nil, strippedPrefix: "")
         #expect(try !written("traceparent: x\r\n", changes: changes).contains("traceparent"))
     }
 }

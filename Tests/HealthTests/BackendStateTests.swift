@@ -6,7 +6,11 @@ import Testing
         for check in [nil, .unchecked, .up, .down] as [CheckHistory.State?] {
             for isEjected in [false, true] {
                 for isDraining in [false, true] {
-                    let condition = BackendCondition(check: check, isEjected: isEjected, isDraining: isDraining)
+                    let condition = BackendCondition(
+                        healthCheckState: check,
+                        isEjected: isEjected,
+                        isDraining: isDraining
+                    )
                     let expected = (check == nil || check == .up) && !isEjected && !isDraining
                     #expect(condition.isUsable == expected)
                 }
@@ -15,12 +19,12 @@ import Testing
     }
 
     @Test func draining_takes_precedence() {
-        #expect(BackendCondition(check: .down, isEjected: true, isDraining: true).state == .draining)
-        #expect(BackendCondition(check: .down, isEjected: true).state == .down)
-        #expect(BackendCondition(check: .unchecked).state == .unchecked)
-        #expect(BackendCondition(check: .up, isUnresolved: true).state == .down)
+        #expect(BackendCondition(healthCheckState: .down, isEjected: true, isDraining: true).state == .draining)
+        #expect(BackendCondition(healthCheckState: .down, isEjected: true).state == .down)
+        #expect(BackendCondition(healthCheckState: .unchecked).state == .unchecked)
+        #expect(BackendCondition(healthCheckState: .up, isUnresolved: true).state == .down)
         #expect(BackendCondition(isDraining: true, isUnresolved: true).state == .draining)
-        #expect(BackendCondition(check: .up, isEjected: true).state == .ejected)
+        #expect(BackendCondition(healthCheckState: .up, isEjected: true).state == .ejected)
         #expect(BackendCondition().state == .up)
     }
 

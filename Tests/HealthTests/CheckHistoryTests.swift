@@ -85,10 +85,10 @@ import Testing
     @Test(arguments: [(10, 3, 3_333), (10, 1, 10_000), (1, 100, 100)])
     func fast_recheck_delay_has_a_minimum(seconds: Int, threshold: Int, milliseconds: Int) {
         var random = MiddleGenerator()
-        let delay = CheckSchedule(interval: .seconds(seconds)).fastDelay(threshold: threshold, using: &random)
+        let delay = CheckSchedule(interval: .seconds(seconds)).fastRecheckDelay(threshold: threshold, using: &random)
         #expect(Int(delay / .milliseconds(1)) == milliseconds)
         let quick = CheckSchedule(interval: .milliseconds(20))
-        #expect(quick.fastDelay(threshold: threshold, using: &random) == .milliseconds(20))
+        #expect(quick.fastRecheckDelay(threshold: threshold, using: &random) == .milliseconds(20))
     }
 }
 

@@ -50,7 +50,7 @@ import Testing
 
     @Test func a_node_alone_follows_its_own_checks() {
         var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
-        #expect(verdict.state == .unchecked && !verdict.isChecking)
+        #expect(verdict.state == .unchecked && !verdict.isCheckingLocally)
         #expect(verdict.setCandidates(to: ["a"], now: .zero) == .init(checkAction: .startChecking))
         #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(transition: .becameUp))
         #expect(verdict.recordCheck(failedOnce, now: .seconds(6)) == .none)
@@ -87,7 +87,7 @@ import Testing
                 == .init(transition: .becameDown, checkAction: .checkSoon)
         )
         // The local threshold has not been reached yet.
-        #expect(verdict.isDownOnlyByPeers && verdict.isChecking)
+        #expect(verdict.isDownOnlyByPeers && verdict.isCheckingLocally)
         #expect(verdict.recordCheck(failedOnce, now: .seconds(12)) == .init(checkAction: .checkSoon))
         #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(checkAction: .stopChecking))
         #expect(!verdict.isDownOnlyByPeers)
@@ -133,7 +133,7 @@ import Testing
         _ = verdict.receiveReport(from: "b", down, now: .seconds(1))
         _ = verdict.receiveReport(from: "c", down, now: .seconds(1))
         #expect(verdict.recordCheck(reached, now: .seconds(1)) == .none)
-        #expect(verdict.checkers == ["d", "a"] && verdict.isChecking)
+        #expect(verdict.checkers == ["d", "a"] && verdict.isCheckingLocally)
         _ = verdict.receiveReport(from: "b", up, now: .seconds(2))
         #expect(verdict.receiveReport(from: "c", up, now: .seconds(2)) == .init(checkAction: .stopChecking))
     }
@@ -142,7 +142,7 @@ import Testing
         var verdict = makeUnchecked(["b", "c", "a", "d"])
         _ = verdict.recordCheck(reached, now: .zero)
         for member in ["b", "c", "d"] { _ = verdict.receiveReport(from: member, up, now: .zero) }
-        #expect(verdict.isChecking)
+        #expect(verdict.isCheckingLocally)
         #expect(verdict.setCandidates(to: ["b", "c", "d", "a"], now: .zero) == .init(checkAction: .stopChecking))
         // Older releases rely only on the first three candidates.
         #expect(
@@ -168,7 +168,7 @@ import Testing
         // A backend that only this node cannot reach is down only here, and local checks continue.
         #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(transition: .becameDown))
         #expect(verdict.receiveReport(from: "b", up, now: .seconds(20)) == .none)
-        #expect(verdict.isChecking)
+        #expect(verdict.isCheckingLocally)
         #expect(
             verdict.recordCheck(reached, now: .seconds(22)) == .init(transition: .becameUp, checkAction: .stopChecking)
         )
@@ -193,7 +193,7 @@ import Testing
         _ = verdict.receiveReport(from: "b", down, now: .zero)
         _ = verdict.recordCheck(lost, now: .zero)
         for second in 1..<50 { #expect(verdict.receiveReport(from: "b", down, now: .seconds(second)) == .none) }
-        #expect(verdict.nextTickAt == .seconds(50))
+        #expect(verdict.nextEvaluationAt == .seconds(50))
         #expect(verdict.tick(now: .seconds(50)) == .init(checkAction: .startChecking))
         #expect(verdict.recordCheck(lost, now: .seconds(50)) == .init(checkAction: .stopChecking))
         #expect(verdict.setPoolDown(true, now: .seconds(51)) == .init(checkAction: .startChecking))
@@ -206,11 +206,11 @@ import Testing
 
     @Test func silence_keeps_the_last_state_until_an_own_check_says_otherwise() {
         var verdict = makeHealthy(["b"])
-        #expect(verdict.nextTickAt == .seconds(14))
+        #expect(verdict.nextEvaluationAt == .seconds(14))
         #expect(verdict.tick(now: .seconds(14)) == .none)
-        #expect(verdict.nextTickAt == .seconds(17))
+        #expect(verdict.nextEvaluationAt == .seconds(17))
         #expect(verdict.tick(now: .seconds(17)) == .init(checkAction: .startChecking))
-        #expect(verdict.nextTickAt == nil)
+        #expect(verdict.nextEvaluationAt == nil)
         #expect(verdict.recordCheck(failedOnce, now: .seconds(18)) == .none)
         #expect(verdict.recordCheck(lost, now: .seconds(28)) == .init(transition: .becameDown))
         // A new successful peer report triggers a check.

@@ -33,7 +33,7 @@ import Testing
             machine.receivedResponse(currentCheckID: 1, status: 204, using: &random) == conclusion(1, nil, .becameUp)
         )
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
-        #expect(machine.failed(currentCheckID: 2, using: &random) == conclusion(2, .connect))
+        #expect(machine.checkFailed(currentCheckID: 2, using: &random) == conclusion(2, .connect))
         #expect(machine.history.state == .up)
         #expect(machine.tick() == .connect(check: 3, timeout: .seconds(1)))
         #expect(machine.connected(currentCheckID: 3, using: &random) == .sendRequest(check: 3))
@@ -90,20 +90,20 @@ import Testing
         var machine = machine()
         _ = machine.tick()
         _ = machine.connected(currentCheckID: 1, using: &random)
-        #expect(machine.failed(currentCheckID: 1, using: &random) == conclusion(1, .invalidResponse, .becameDown))
+        #expect(machine.checkFailed(currentCheckID: 1, using: &random) == conclusion(1, .invalidResponse, .becameDown))
     }
 
     @Test mutating func skipped_check_records_nothing_and_reschedules() {
         var machine = machine()
         let before = machine.history.state
         _ = machine.tick()
-        guard case .schedule = machine.skipped(currentCheckID: 1, using: &random) else {
+        guard case .schedule = machine.skipCheck(currentCheckID: 1, using: &random) else {
             Issue.record("no other check is due")
             return
         }
         #expect(machine.history.state == before)
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
-        #expect(machine.skipped(currentCheckID: 1, using: &random) == .none)
+        #expect(machine.skipCheck(currentCheckID: 1, using: &random) == .none)
     }
 
     @Test mutating func late_events_are_ignored() {
@@ -113,7 +113,7 @@ import Testing
         #expect(machine.connected(currentCheckID: 1, using: &random) == .none)
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
         #expect(machine.connected(currentCheckID: 1, using: &random) == .none)
-        #expect(machine.failed(currentCheckID: 1, using: &random) == .none)
+        #expect(machine.checkFailed(currentCheckID: 1, using: &random) == .none)
         #expect(machine.timedOut(currentCheckID: 1, using: &random) == .none)
         #expect(machine.connected(currentCheckID: 2, using: &random) == .sendRequest(check: 2))
         #expect(machine.receivedResponse(currentCheckID: 1, status: 200, using: &random) == .none)
@@ -129,13 +129,13 @@ import Testing
 
     @Test mutating func the_next_check_may_come_sooner_unless_one_is_under_way() {
         var machine = machine()
-        #expect(machine.fastDelay(using: &random) == .seconds(2))
+        #expect(machine.fastRecheckDelay(using: &random) == .seconds(2))
         _ = machine.tick()
-        #expect(machine.fastDelay(using: &random) == nil)
-        _ = machine.failed(currentCheckID: 1, using: &random)
-        #expect(machine.fastDelay(using: &random) == .seconds(2))
+        #expect(machine.fastRecheckDelay(using: &random) == nil)
+        _ = machine.checkFailed(currentCheckID: 1, using: &random)
+        #expect(machine.fastRecheckDelay(using: &random) == .seconds(2))
         _ = machine.stop()
-        #expect(machine.fastDelay(using: &random) == nil)
+        #expect(machine.fastRecheckDelay(using: &random) == nil)
     }
 
     @Test mutating func a_stopped_check_is_over_for_good() {
@@ -147,7 +147,7 @@ import Testing
         _ = checking.tick()
         #expect(checking.stop() == .abandon(check: 1))
         #expect(checking.connected(currentCheckID: 1, using: &random) == .none)
-        #expect(checking.failed(currentCheckID: 1, using: &random) == .none)
+        #expect(checking.checkFailed(currentCheckID: 1, using: &random) == .none)
         #expect(checking.stop() == .none)
         #expect(checking.history.state == .unchecked)
     }

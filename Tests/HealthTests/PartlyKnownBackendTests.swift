@@ -13,7 +13,9 @@ import Testing
 
     /// How often each member that knows the backend checked it between 100 s and 200 s.
     private func checks(by knowing: [String], candidates: [String]) -> [Int] {
-        var verdicts = knowing.map { ClusterHealthState(nodeName: $0, timing: Self.timing, isAdded: true, now: .zero) }
+        var verdicts = knowing.map {
+            ClusterHealthState(nodeName: $0, timing: Self.timing, isAddedAtRuntime: true, now: .zero)
+        }
         var nextChecks = knowing.map { _ in 0 }
         var counts = knowing.map { _ in 0 }
         for index in verdicts.indices { _ = verdicts[index].setCandidates(to: candidates, now: .zero) }
@@ -21,7 +23,7 @@ import Testing
             let now = Duration.seconds(second)
             for index in verdicts.indices {
                 _ = verdicts[index].tick(now: now)
-                guard verdicts[index].isChecking, nextChecks[index] <= second else { continue }
+                guard verdicts[index].isCheckingLocally, nextChecks[index] <= second else { continue }
                 _ = verdicts[index].recordCheck(reached, now: now)
                 nextChecks[index] = second + 5
                 if second >= 100 { counts[index] += 1 }

@@ -7,7 +7,7 @@ private struct EjectingPool {
     var backends: [PassiveEjection]
 
     var ejectedCount: Int { backends.count(where: \.isActive) }
-    var nextEvent: Duration? { backends.compactMap(\.until).min() }
+    var nextEvent: Duration? { backends.compactMap(\.ejectedUntil).min() }
 
     mutating func failuresReached(_ index: Int, now: Duration) -> PassiveEjection.Outcome {
         let isAllowed = ejectedCount < limits.maxEjected(of: backends.count)
@@ -15,7 +15,7 @@ private struct EjectingPool {
     }
 
     mutating func tick(now: Duration) -> [Int] {
-        backends.indices.filter { backends[$0].tick(now: now) }
+        backends.indices.filter { backends[$0].endIfExpired(now: now) }
     }
 }
 

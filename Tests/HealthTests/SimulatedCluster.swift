@@ -60,7 +60,7 @@ struct SimulatedCluster {
     }
 
     var live: [Node] { nodes.filter(\.isAlive) }
-    var checkers: [Int] { nodes.indices.filter { nodes[$0].isAlive && nodes[$0].verdict.isChecking } }
+    var checkers: [Int] { nodes.indices.filter { nodes[$0].isAlive && nodes[$0].verdict.isCheckingLocally } }
 
     private static func history(_ state: CheckHistory.State) -> CheckHistory {
         CheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
@@ -103,7 +103,7 @@ struct SimulatedCluster {
             take(nodes[index].verdict.recordCheck(nodes[index].history, now: now), at: index)
             if transition != .unchanged { broadcast(index) }
         }
-        if let event = nodes[index].verdict.nextTickAt, event <= now {
+        if let event = nodes[index].verdict.nextEvaluationAt, event <= now {
             take(nodes[index].verdict.tick(now: now), at: index)
         }
         if nodes[index].nextReportTime <= now { broadcast(index) }
@@ -120,7 +120,7 @@ struct SimulatedCluster {
             }
             if change.checkAction == .checkNow { nodes[index].nextCheck = now }
         case .checkSoon:
-            let delay = CheckSchedule(interval: Self.interval).fastDelay(
+            let delay = CheckSchedule(interval: Self.interval).fastRecheckDelay(
                 threshold: nodes[index].history.unhealthyThreshold,
                 using: &random
             )

@@ -5,7 +5,7 @@ import Testing
 @Suite struct UpSinceTests {
     private func verdict(checkers: [String], isAdded: Bool = false) -> ClusterHealthState {
         let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterHealthState(nodeName: "a", timing: timing, isAdded: isAdded, now: .zero)
+        var verdict = ClusterHealthState(nodeName: "a", timing: timing, isAddedAtRuntime: isAdded, now: .zero)
         _ = verdict.setCandidates(to: checkers, now: .zero)
         return verdict
     }

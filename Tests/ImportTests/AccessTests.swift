@@ -190,7 +190,7 @@ import Testing
                 + "ssl_verify_client on; location / { proxy_pass http://10.0.0.1; } }",
             others: files
         )
-        #expect(imported.outcome.text.contains("# CERTIFICATE MISSING"))
+        #expect(imported.outcome.generatedYAML.contains("# CERTIFICATE MISSING"))
         #expect(imported.yaml.contains("routes:\n      \(CertificateTests.rejection)"), "\(imported.yaml)")
     }
 

@@ -5,7 +5,7 @@ import Testing
 /// The comments on general differences at the top of an imported file.
 @Suite("Differences for all requests") struct DifferenceTests {
     private func comments(_ imported: Imported) -> String {
-        String(imported.outcome.text.replacing("\n#  ", with: "").split(separator: "\n\n")[0])
+        String(imported.outcome.generatedYAML.replacing("\n#  ", with: "").split(separator: "\n\n")[0])
     }
 
     @Test(

@@ -25,7 +25,7 @@ import Testing
                     keepalive: 32
                 """
         )
-        #expect(imported.outcome.text.contains("# PLACEHOLDER: the source has no listen address"))
+        #expect(imported.outcome.generatedYAML.contains("# PLACEHOLDER: the source has no listen address"))
         #expect(imported.remarks == [])
     }
 
@@ -60,7 +60,7 @@ import Testing
             """
         let imported = try Imported(text, "snippet.txt")
         #expect(imported.yaml.contains(check), "\(imported.yaml)")
-        #expect(imported.outcome.text.contains("# PLACEHOLDER: the source has no backends"))
+        #expect(imported.outcome.generatedYAML.contains("# PLACEHOLDER: the source has no backends"))
         #expect(imported.remarks == [])
     }
 

@@ -28,7 +28,7 @@ import Testing
             "http-request deny unless { hdr(host) a.example }\n    use_backend other if { path_beg /in/ }"
         )
         #expect(imported.yaml.contains("host: a.example"), "\(imported.yaml)")
-        let comments = imported.outcome.text.replacing("\n#  ", with: "")
+        let comments = imported.outcome.generatedYAML.replacing("\n#  ", with: "")
         #expect(comments.contains("/in matches /in and /in/x, but not /inx."))
         #expect(
             comments.contains(

@@ -39,7 +39,7 @@ import Testing
         } catch {
             return try #require(!error.lines.isEmpty)
         }
-        try #require(outcome.errors == [], "\(text)\n\(outcome.text)")
+        try #require(outcome.validationErrors == [], "\(text)\n\(outcome.generatedYAML)")
         // Inside quotes or after a line continuation, the word is an argument, not a directive.
         let isDirective =
             product == .haproxy && text.contains("\n unheard_of") && !text.contains("\"") && !text.contains("\\\n")

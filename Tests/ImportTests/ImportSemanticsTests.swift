@@ -203,7 +203,7 @@ import Testing
         )
         let pool = try #require(imported.configuration.pools.first)
         #expect(pool.retries?.perTryTimeout == .milliseconds(1_900) && pool.buffersRequests, "\(imported.yaml)")
-        #expect(imported.outcome.text.contains("# Set to match nginx's defaults; remove if not needed: "))
+        #expect(imported.outcome.generatedYAML.contains("# Set to match nginx's defaults; remove if not needed: "))
     }
 
     @Test("certificate samples are translated, never sent literally")

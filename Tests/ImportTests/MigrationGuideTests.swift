@@ -82,7 +82,7 @@ import Testing
                 others: files,
                 from: page.product
             )
-            let made = try #require(try YAMLDocument.read(Array(imported.outcome.text.utf8), file: "made"))
+            let made = try #require(try YAMLDocument.read(Array(imported.outcome.generatedYAML.utf8), file: "made"))
             for wanted in cells[1] {
                 let document = try #require(try YAMLDocument.read(Array(wanted.utf8), file: "wanted"))
                 #expect(made.has(document), "\(row) gives no \(wanted) but \(imported.yaml)")

@@ -181,8 +181,8 @@ import Testing
     func differences(directives: String, text: String, isReported: Bool) throws {
         let imported = try site(directives)
         #expect(
-            imported.outcome.text.replacing("\n#  ", with: "").contains(text) == isReported,
-            "\(imported.outcome.text)"
+            imported.outcome.generatedYAML.replacing("\n#  ", with: "").contains(text) == isReported,
+            "\(imported.outcome.generatedYAML)"
         )
     }
 

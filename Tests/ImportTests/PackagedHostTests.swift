@@ -6,8 +6,8 @@ import Testing
 @Suite("Import on a host with the Apus package")
 struct PackagedHostTests {
     private static let host = PackagedHost(
-        files: ["/etc/apus/apus.yaml", "/usr/share/apus/apus.yaml"],
-        sockets: ["http": [.ip("::", port: 80)], "health": [.ip("::", port: 9_902)]]
+        configurationFiles: ["/etc/apus/apus.yaml", "/usr/share/apus/apus.yaml"],
+        systemdSockets: ["http": [.ip("::", port: 80)], "health": [.ip("::", port: 9_902)]]
     )
     private static let packaged = """
         cluster:
@@ -24,17 +24,17 @@ struct PackagedHostTests {
     private func imported(
         _ text: String,
         own: String = Self.packaged,
-        sockets: [String: [Endpoint]] = Self.host.sockets
+        sockets: [String: [Endpoint]] = Self.host.systemdSockets
     ) throws -> (outcome: Importer.Outcome, configuration: Configuration) {
         let files = TestFiles(files: [
             "/etc/nginx/nginx.conf": text, "/etc/apus/apus.yaml": own, "/usr/share/apus/apus.yaml": Self.packaged,
         ])
-        let host = PackagedHost(files: Self.host.files, sockets: sockets)
+        let host = PackagedHost(configurationFiles: Self.host.configurationFiles, systemdSockets: sockets)
         let outcome = try Importer(environment: files, checkRegex: { _ in nil })
             .importFiles(of: ["/etc/nginx/nginx.conf"], for: .nginx, on: host)
-        #expect(outcome.errors == [], "\(outcome.text)")
+        #expect(outcome.validationErrors == [], "\(outcome.generatedYAML)")
         let configuration = try Configuration.load(
-            yaml: outcome.text,
+            yaml: outcome.generatedYAML,
             file: "apus.yaml",
             host: HostInfo(instanceCount: 3, sockets: sockets),
             checkRegex: { _ in nil }
@@ -52,10 +52,10 @@ struct PackagedHostTests {
         let (outcome, configuration) = try imported(Self.server("80"))
         #expect(configuration.cluster?.join.count == 2)
         #expect(configuration.health?.socket == "health")
-        #expect(outcome.text.contains("admin: {address: \"unix:/run/apus/admin.sock\"}"))
+        #expect(outcome.generatedYAML.contains("admin: {address: \"unix:/run/apus/admin.sock\"}"))
         #expect(configuration.listeners.map(\.socket) == ["http"])
         #expect(configuration.pools.map(\.name) != ["web"])
-        #expect(outcome.commands == [])
+        #expect(outcome.setupCommands == [])
     }
 
     @Test("lists the commands to create additional systemd sockets")
@@ -66,21 +66,21 @@ struct PackagedHostTests {
         let commands = [
             "\(command) https 0.0.0.0:443", "\(command) http-8080 0.0.0.0:8080", "\(command) http-8081 127.0.0.1:8081",
         ]
-        #expect(outcome.commands == commands)
-        for command in commands { #expect(outcome.text.contains("\n# \(command)\n")) }
+        #expect(outcome.setupCommands == commands)
+        for command in commands { #expect(outcome.generatedYAML.contains("\n# \(command)\n")) }
         let held: [String: [Endpoint]] = [
             "http": [.ip("::", port: 80)], "https": [.ip("::", port: 8_443)],
             "http-8080": [.ip("0.0.0.0", port: 8_080)], "http-8081": [.ip("127.0.0.1", port: 8_081)],
         ]
         let later = try imported(Self.server("80", "443", "8080", "127.0.0.1:8081"), sockets: held)
-        #expect(later.outcome.commands == [])
+        #expect(later.outcome.setupCommands == [])
     }
 
     @Test("the package's socket for HTTP, which is always open, gets a listener")
     func otherPort() throws {
         let (outcome, configuration) = try imported(Self.server("8080"))
         #expect(configuration.listeners.map(\.socket) == ["http"])
-        #expect(outcome.commands == ["sudo /usr/libexec/apus/hold-port http 0.0.0.0:8080"])
+        #expect(outcome.setupCommands == ["sudo /usr/libexec/apus/hold-port http 0.0.0.0:8080"])
     }
 
     @Test(
@@ -90,7 +90,7 @@ struct PackagedHostTests {
     func emptied(own: String) throws {
         let (outcome, configuration) = try imported(Self.server("80"), own: own)
         #expect(configuration.cluster?.join.count == 2)
-        #expect(outcome.text.contains("copied from /usr/share/apus/apus.yaml"))
+        #expect(outcome.generatedYAML.contains("copied from /usr/share/apus/apus.yaml"))
     }
 
     @Test("omits sections that the host's file does not have")

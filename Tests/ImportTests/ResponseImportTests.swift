@@ -52,7 +52,9 @@ import Testing
             others: Self.pages
         )
         #expect(imported.yaml.contains("error_pages: {503: /errors/app/sorry.json}"), "\(imported.yaml)")
-        #expect(imported.outcome.text.contains("FILE MISSING: error_pages: {404: /usr/share/nginx/html/gone.html}"))
+        #expect(
+            imported.outcome.generatedYAML.contains("FILE MISSING: error_pages: {404: /usr/share/nginx/html/gone.html}")
+        )
         let missing = ["8 notImported error_page 502 @other", "9 notImported error_page 403 =200 /a.html"]
         #expect(imported.remarks == ["1 fileMissing /usr/share/nginx/html/gone.html"] + missing)
     }

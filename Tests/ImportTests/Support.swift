@@ -31,7 +31,9 @@ struct Imported {
 
     /// The configuration without comments and empty lines.
     var yaml: String {
-        outcome.text.split(separator: "\n").filter { !$0.drop { $0 == " " }.hasPrefix("#") }.joined(separator: "\n")
+        outcome.generatedYAML.split(separator: "\n").filter { !$0.drop { $0 == " " }.hasPrefix("#") }.joined(
+            separator: "\n"
+        )
     }
     /// The remarks on directives that were not imported exactly.
     var remarks: [String] {
@@ -42,8 +44,8 @@ struct Imported {
     init(_ text: String, _ name: String, others: [String: String] = [:], from product: SourceProduct? = nil) throws {
         let files = TestFiles(files: others.merging([name: text]) { $1 })
         outcome = try Importer(environment: files, checkRegex: { _ in nil }).importFiles(of: [name], for: product)
-        #expect(outcome.errors == [], "\(outcome.text)")
-        configuration = try Configuration.load(yaml: outcome.text, file: "apus.yaml", checkRegex: { _ in nil })
+        #expect(outcome.validationErrors == [], "\(outcome.generatedYAML)")
+        configuration = try Configuration.load(yaml: outcome.generatedYAML, file: "apus.yaml", checkRegex: { _ in nil })
     }
 }
 

@@ -24,7 +24,7 @@ import Testing
     @Test("unneeded nginx directives do not affect the output")
     func unneededDirectives() throws {
         let server = "server { listen 81; location / { ROW proxy_pass http://10.0.0.1; } }"
-        let names = NginxDirectiveTable.unneededRules.keys.sorted()
+        let names = NginxDirectiveTable.unneededDirectiveRules.keys.sorted()
         let imported = try nginx(server.replacing("ROW", with: names.map { "\($0) 7;" }.joined(separator: " ")))
         #expect(try imported.yaml == nginx(server.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])
@@ -35,7 +35,7 @@ import Testing
     func unneededKeywords() throws {
         let text = "listen web\n mode http\n bind :81\nROW server a 10.0.0.1:80\n"
         // Any stats setting enables the stats page.
-        let names = HAProxyKeywordTable.unneededRules.keys.filter { !$0.hasPrefix("stats ") }.sorted()
+        let names = HAProxyKeywordTable.unneededKeywordRules.keys.filter { !$0.hasPrefix("stats ") }.sorted()
         let imported = try haproxy(text.replacing("ROW", with: names.map { " \($0) 7\n" }.joined()))
         #expect(try imported.yaml == haproxy(text.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])

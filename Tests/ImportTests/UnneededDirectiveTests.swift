@@ -46,7 +46,7 @@ import Testing
 
     @Test("covers all unneeded nginx directives")
     func ofNginx() throws {
-        let all = try NginxParser.directives(of: Self.text(of: "nginx-unneeded.conf"), file: "").flatMap {
+        let all = try NginxParser.parseDirectives(of: Self.text(of: "nginx-unneeded.conf"), file: "").flatMap {
             [$0] + $0.descendants
         }
         let upstreams = all.filter { $0.name == "upstream" }.flatMap { $0.block ?? [] }
@@ -65,17 +65,19 @@ import Testing
     @Test("covers all unneeded HAProxy keywords")
     func ofHAProxy() throws {
         let lines = try ["", "-daemon", "-process"].flatMap { name in
-            try HAProxySection.sections(of: Self.text(of: "haproxy-unneeded\(name).cfg"), file: "").flatMap(\.lines)
+            try HAProxySection.parseSections(of: Self.text(of: "haproxy-unneeded\(name).cfg"), file: "").flatMap(
+                \.lines
+            )
         }
         expectCoverage(
             of: HAProxyKeywordTable.rules,
             families: HAProxyKeywordTable.prefixRules,
-            by: lines.map { ($0.name, $0.arguments) }
+            by: lines.map { ($0.keyword, $0.arguments) }
         )
         for (keyword, table) in [
             ("server", HAProxyKeywordTable.serverOptions), ("bind", HAProxyKeywordTable.bindOptions),
         ] {
-            let words = lines.filter { $0.name == keyword }.flatMap(\.arguments)
+            let words = lines.filter { $0.keyword == keyword }.flatMap(\.arguments)
             let used = zip(words, words.dropFirst() + [""]).map { (name: $0, words: [$1]) }
             expectCoverage(of: table.mapValues(\.rule), by: used)
         }
@@ -87,7 +89,8 @@ import Testing
         #expect(all.flatMap(\.remarks) == [])
         // Remarks name a field without its message, but a filter with its full prefix.
         func name(_ text: String) -> String { String(text.split(separator: ".").last ?? "") }
-        let claims = EnvoyFieldTable.differences.merging(EnvoyFieldTable.filterRules) { first, _ in first }.compactMap {
+        let claims = EnvoyFieldTable.unsupportedFieldRules.merging(EnvoyFieldTable.httpFilterRules) { first, _ in first
+        }.compactMap {
             key,
             rule in
             switch rule {

@@ -207,8 +207,8 @@ struct AnnotationTests {
         try world.ingress("shop/b", host: "b.test")
         let outcome = world.join()
         var (routes, pools) = (outcome.routes, outcome.whole.pools)
-        #expect(routes[0].options.identity == routes[1].options.identity)
-        #expect(pools[0].options.identity == pools[1].options.identity)
+        #expect(routes[0].options.storageIdentifier == routes[1].options.storageIdentifier)
+        #expect(pools[0].options.storageIdentifier == pools[1].options.storageIdentifier)
         (routes[0].isTraced, pools[0].keepalive) = (false, 1)
         #expect(routes.map(\.isTraced) == [false, true] && pools.map(\.keepalive) == [1, 32])
     }

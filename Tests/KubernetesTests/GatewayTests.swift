@@ -47,10 +47,10 @@ struct GatewayTests {
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
         try world.settle()
         let services = Self.services(of: world)
-        world.objects.services[services[1].metadata.key]?.spec.ports = services[0].spec.ports
+        world.objects.services[services[1].metadata.namespacedName]?.spec.ports = services[0].spec.ports
         world.objects.changes.affectsGateways = true
-        world.objects.services[services[0].metadata.key]?.metadata.creationTimestamp = "2001"
-        world.objects.services[services[1].metadata.key]?.metadata.creationTimestamp = "2000"
+        world.objects.services[services[0].metadata.namespacedName]?.metadata.creationTimestamp = "2001"
+        world.objects.services[services[1].metadata.namespacedName]?.metadata.creationTimestamp = "2000"
         #expect(world.join().opened.map { $0.name.drop { $0 != "@" } } == ["@other.shop"])
         #expect(try world.settle().opened.count == 2)
         #expect(Self.services(of: world)[1].spec.ports == services[0].spec.ports)

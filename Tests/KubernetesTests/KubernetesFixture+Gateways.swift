@@ -30,9 +30,9 @@ extension KubernetesFixture {
         let year = 2_000 + objects.gateways.count + objects.httpRoutes.count + objects.grpcRoutes.count
         let metadata =
             #", "generation": \#(generation), "resourceVersion": "7", "creationTimestamp": "\#(year)-01-01T00:00:00Z""#
-        let status = objects[keyPath: Kind.table][key]?.status
+        let status = objects[keyPath: Kind.cacheKeyPath][key]?.status
         try add(GatewayObject<Kind>.self, key, #""spec": {\#(spec)}"#, metadata: metadata)
-        objects[keyPath: Kind.table][key]?.status = status
+        objects[keyPath: Kind.cacheKeyPath][key]?.status = status
     }
 
     mutating func gateway(_ key: String = "shop/gate", _ listeners: String = http, more: String = "") throws {
@@ -77,14 +77,17 @@ extension KubernetesFixture {
         func patch<Kind: GatewayKind>(_ kind: Kind.Type) throws {
             guard steps.dropLast(2).last == Kind.resource.name[...] else { return }
             let key = (steps.count > 6 ? "\(steps[4])/" : "") + steps[steps.count - 2]
-            objects[keyPath: Kind.table][key]?.status = try JSONDecoder().decode(Patch<Kind.Status>.self, from: body)
-                .status
+            objects[keyPath: Kind.cacheKeyPath][key]?.status = try JSONDecoder().decode(
+                Patch<Kind.Status>.self,
+                from: body
+            )
+            .status
         }
         if report.method == "DELETE" { return objects.set(ServiceObject?.none, at: "apus/\(steps[steps.count - 1])") }
         guard steps.last == "status" else {
             var service = try JSONDecoder().decode(ServiceObject.self, from: body)
             service.metadata.namespace = "apus"
-            return objects.set(service, at: service.metadata.key)
+            return objects.set(service, at: service.metadata.namespacedName)
         }
         try patch(GatewayClass.self)
         try patch(Gateway.self)

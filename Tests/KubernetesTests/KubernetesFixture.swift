@@ -101,7 +101,7 @@ struct KubernetesFixture {
         return Outcome(
             whole: whole,
             faults: (outcome.state.diagnostics + faults).map(\.description),
-            ports: Set(outcome.ports.map(\.port.name)),
+            ports: Set(outcome.ports.map(\.port.backendListName)),
             writes: outcome.writes
         )
     }

@@ -52,7 +52,7 @@ struct ObjectTests {
     func secrets() throws {
         var world = try KubernetesFixture()
         try world.secret("shop/a", ["tls.key": "k", "alice": "$2y$05$x", "database": "password"])
-        #expect(world.objects.secrets["shop/a"]?.keys == ["alice", "tls.key"])
+        #expect(world.objects.secrets["shop/a"]?.dataKeys == ["alice", "tls.key"])
     }
 
     private static func object(_ name: String, version: Int) -> String {
@@ -106,7 +106,10 @@ struct ObjectTests {
             pages += 1
             return ObjectWatch<Secret>(store: one).encodePage(after: key)
         }
-        #expect(isCopied && pages > 3 && other.objects.secrets == world.objects.secrets && !other.isLive(["secrets"]))
+        #expect(
+            isCopied && pages > 3 && other.objects.secrets == world.objects.secrets
+                && !other.hasLiveWatches(["secrets"])
+        )
         one.replace([Secret](), isFromServer: false)
         #expect(one.objects.secrets.count == 300)
     }

@@ -27,7 +27,7 @@ import Testing
         for listener in configuration.listeners {
             let limits = ListenerSettings.SharedResources(
                 concurrencyLimits: ListenerConcurrencyLimits(listener),
-                tokenBuckets: TokenBucketTable(sets: 1)
+                tokenBuckets: TokenBucketTable(setCount: 1)
             )
             let limiters = LimiterFactory(listener: listener.name, table: limits.tokenBuckets)
             let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, previous: nil)
@@ -52,7 +52,7 @@ import Testing
         var pool = ""
         if case .pool(let index) = route.target { (pool, route.target) = ("\(configuration.pools[index])", .pool(0)) }
         let stripsHeaders = routes.hostScopedHeaders(for: request, at: found.location) != nil
-        return "\(route) \(pool) \(routes.requirements.hiddenHeaders) \(stripsHeaders)"
+        return "\(route) \(pool) \(routes.derivedSettings.strippedIdentityHeaders) \(stripsHeaders)"
     }
 
     private func addObject(

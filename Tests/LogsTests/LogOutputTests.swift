@@ -89,15 +89,15 @@ import Testing
     }
 
     @Test func limit_line_length_by_destination() throws {
-        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLine(nil) == 32_767)
-        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLine(10_000) == 10_000)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLineLength(nil) == 32_767)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLineLength(10_000) == 10_000)
     }
 
     @Test func keep_the_longest_lines_of_two_nodes_apart_in_one_pipe() async throws {
         let reader = try self.pipe()
         let place = LogOutput.Destination.file(self.directory.file("file"))
         let outputs = (0..<2).map { _ in LogOutput.plain(place, maxBytes: 4 << 20) }
-        let lines = ["x", "y"].map { String(repeating: $0, count: place.maxLine(nil) - 1) + "\n" }
+        let lines = ["x", "y"].map { String(repeating: $0, count: place.maxLineLength(nil) - 1) + "\n" }
         // More than the pipe has room for, so that both wait for the reader again and again.
         async let text = reader.text(until: "last\n")
         for _ in 0..<300 { for (output, line) in zip(outputs, lines) { output.write(line) } }

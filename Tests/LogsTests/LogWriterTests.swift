@@ -9,9 +9,9 @@ import Testing
     private final class ScriptedSink: LogSink {
         var script: [LogWriteResult]
         var text = ""
-        let continuationMode: LineContinuation
+        let continuationMode: PartialLineRecovery
 
-        init(_ script: [LogWriteResult], continuationMode: LineContinuation) {
+        init(_ script: [LogWriteResult], continuationMode: PartialLineRecovery) {
             self.script = script
             self.continuationMode = continuationMode
         }
@@ -24,18 +24,18 @@ import Testing
 
         func open() {}
         func reopen() { self.text += "(new file)" }
-        func continuation() -> LineContinuation { self.continuationMode }
+        func partialLineRecovery() -> PartialLineRecovery { self.continuationMode }
         func close() {}
     }
 
     private static let oneLine = Array("one\ntwo\nthree\n".utf8)
 
     @Test(arguments: [
-        (LineContinuation.rest, "one\ntwo\nthree\n"), (.rewrite, "one\ntwtwo\nthree\n"),
+        (PartialLineRecovery.rest, "one\ntwo\nthree\n"), (.rewrite, "one\ntwtwo\nthree\n"),
         (.rewriteOnNewLine, "one\ntw\ntwo\nthree\n"),
     ])
-    func resumes_without_losing_a_line(continuationMode: LineContinuation, expected: String) {
-        let queue = LogQueue(maxBytes: 100, reportsGaps: false, counts: LogLossCounters())
+    func resumes_without_losing_a_line(continuationMode: PartialLineRecovery, expected: String) {
+        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, counts: LogLossCounters())
         let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], continuationMode: continuationMode)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test func begins_a_new_file_with_a_whole_line() {
-        let queue = LogQueue(maxBytes: 100, reportsGaps: false, counts: LogLossCounters())
+        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, counts: LogLossCounters())
         let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], continuationMode: .rewriteOnNewLine)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
@@ -65,12 +65,12 @@ import Testing
 
     @Test func shrinks_its_queue_while_writes_fail() {
         let counts = LogLossCounters()
-        let queue = LogQueue(maxBytes: 64 << 20, reportsGaps: false, counts: counts)
+        let queue = LogQueue(maxBytes: 64 << 20, reportsDroppedLines: false, counts: counts)
         let writer = LogWriter(queue: queue, sink: ScriptedSink([.failed(ENOSPC)], continuationMode: .rest)) { _ in [] }
         let piece = [UInt8](repeating: UInt8(ascii: "x"), count: 1 << 18)
         for _ in 0..<20 { queue.append(piece) }
         #expect(counts.current.chunks == 0)
         _ = writer.advance(now: 0)
-        #expect(counts.current.chunks == 16 && queue.unwrittenBytes == LogQueue.maxFailingBytes)
+        #expect(counts.current.chunks == 16 && queue.unwrittenBytes == LogQueue.maxBytesWhileFailing)
     }
 }

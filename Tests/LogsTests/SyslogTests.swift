@@ -83,7 +83,7 @@ import Testing
         let size = wanted ?? 8_096
         for address in [SyslogServer.Address.unix(directory.file("other")), .udp("a", port: 1), .tcp("a", port: 1)] {
             let server = SyslogServer(address, facility: 16, tag: "edge")
-            let maxLine = LogOutput.Destination.syslog(server).maxLine(wanted)
+            let maxLine = LogOutput.Destination.syslog(server).maxLineLength(wanted)
             var form = SyslogFormatter(server, hasSeverities: false)
             var message = form.message(for: [UInt8](repeating: UInt8(ascii: "x"), count: maxLine - 1))[...]
             if case .tcp = address {

@@ -180,10 +180,10 @@ struct ClosedStreamTests {
         let client = FramePeer()
         let ping = Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)).bytes
         client.send([[UInt8]](repeating: ping, count: 1_500).flatMap { $0 })
-        #expect(client.session.abuse == .frameFlood(6))
-        #expect(client.session.abuse?.message == "too many PING frames")
+        #expect(client.session.detectedAbuse == .frameFlood(6))
+        #expect(client.session.detectedAbuse?.message == "too many PING frames")
         let other = FramePeer()
         other.begin(2)
-        #expect(other.goAwayCode == 1 && other.session.abuse == nil)
+        #expect(other.goAwayCode == 1 && other.session.detectedAbuse == nil)
     }
 }

@@ -97,7 +97,7 @@ struct ConnectionTests {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
         #expect(client.goAwayCode == wrong.code)
-        #expect(client.session.isOver)
+        #expect(client.session.isTerminated)
     }
 
     static let streamErrors: [InvalidFrames] = [
@@ -175,7 +175,7 @@ struct ConnectionTests {
         #expect(client.response(3).isComplete)
         client.session.end(.noError)
         client.read()
-        #expect(client.session.isOver)
+        #expect(client.session.isTerminated)
     }
 
     @Test("a backend's GOAWAY or disconnect closes its unprocessed streams")

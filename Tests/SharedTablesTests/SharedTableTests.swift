@@ -38,9 +38,9 @@ import Testing
     func slowClock() {
         let (fast, slow) = (table(), table())
         fast.update(key(1)) { _ in entry(time: 500) }
-        slow.merge(fast.takeUnsent(), now: 0)
+        slow.merge(fast.takeUnsentRecords(), now: 0)
         slow.update(key(1)) { _ in entry(time: 2, end: 2) }
-        fast.merge(slow.takeUnsent(), now: 0)
+        fast.merge(slow.takeUnsentRecords(), now: 0)
         #expect(fast[key(1)]?.end == 2)
     }
 
@@ -56,7 +56,7 @@ import Testing
             let own = tables[Int.random(in: 0..<4, using: &random)]
             let made = entry(time: .random(in: 1...5, using: &random), end: .random(in: 1...99, using: &random))
             own.update(key(.random(in: 0..<40, using: &random))) { _ in made }
-            let news = own.takeUnsent()
+            let news = own.takeUnsentRecords()
             for other in tables where Bool.random(using: &random) { other.merge(news, now: 0) }
         }
         for step in 0..<16 { try copy(from: tables[(step + 1) % 4], to: tables[step % 4], &cursors[step % 4]) }
@@ -94,7 +94,7 @@ import Testing
         var full = entry()
         (full.content, full.inlineValue, full.isEvictedLast) = ([0, 255], 7, true)
         for number in 0..<100 { source.update(key(number)) { _ in full } }
-        let (bytes, target) = (source.fileBytes, table(seed: 2))
+        let (bytes, target) = (source.serializedFile, table(seed: 2))
         #expect(target.read(file: bytes, now: 0) && records(of: target) == records(of: source))
         #expect(
             !table().read(file: bytes.dropLast(), now: 0) && !table().read(file: Array("apus entries 2\n".utf8), now: 0)

@@ -8,7 +8,7 @@ struct ClockTests {
     private func history(until now: UInt64) -> TrafficHistory {
         let subjects = TrafficSubjectList([TrafficSubject(.node)])
         var history = TrafficHistory()
-        let last = TrafficHistory.lastStep(at: now)
+        let last = TrafficHistory.lastCompleteStep(at: now)
         for place in 0..<20 {
             history.add([TrafficStats(requestsPerSecond: Double(place))], of: subjects, step: last - 19 + UInt64(place))
         }
@@ -23,14 +23,18 @@ struct ClockTests {
         // Both clocks at the time of the query, one second after a local step was recorded.
         let own: UInt64 = 1_700_000_002_500
         let member = UInt64(Int64(own) + ahead)
-        let question = StatisticsQuery(.timeSeries, after: TrafficHistory.lastStep(at: own) - 10, requesterTime: own)
+        let question = StatisticsQuery(
+            .timeSeries,
+            after: TrafficHistory.lastCompleteStep(at: own) - 10,
+            requesterTime: own
+        )
         let read = try #require(Packer.value(StatisticsQuery.self, in: Packer.bytes(question)))
         let shift = read.stepsAhead(of: member)
         let points =
             self.history(until: member).timeSeries(of: nil, after: read.after, shift: shift).list.first?.points ?? []
         // No completed local step is missing, and each is aligned to within one step.
-        let last = try #require(points.last { $0.step <= TrafficHistory.lastStep(at: own) })
-        #expect(last.step == TrafficHistory.lastStep(at: own))
+        let last = try #require(points.last { $0.step <= TrafficHistory.lastCompleteStep(at: own) })
+        #expect(last.step == TrafficHistory.lastCompleteStep(at: own))
         #expect((9...11).contains(points.count))
         #expect(last.counters.requestsPerSecond >= 18)
     }

@@ -124,7 +124,7 @@ struct TrafficHistoryTests {
 
     @Test("steps are numbered by the wall clock, even at the epoch")
     func steps() {
-        #expect([0, 4_999, 5_000, 10_000, 14_999].map { TrafficHistory.lastStep(at: $0) } == [0, 0, 0, 1, 1])
+        #expect([0, 4_999, 5_000, 10_000, 14_999].map { TrafficHistory.lastCompleteStep(at: $0) } == [0, 0, 0, 1, 1])
     }
 
     @Test("setting the clock back replaces the later steps")
@@ -222,7 +222,7 @@ struct ReportSumTests {
     @Test("traffic is summed, and members with a differing backend state are listed")
     func sum() throws {
         var sum = Sample.report(backends: 3)
-        sum.begin(as: "lb-1")
+        sum.beginClusterTotal(as: "lb-1")
         var other = Sample.report(backends: 4)
         other.pools[0].backends[1].state = .down
         other.pools[0].backends[1].down = .init(reason: "connection refused", seconds: 5)
@@ -238,7 +238,7 @@ struct ReportSumTests {
         #expect(backends[2].inFlight.local == 2 && backends[2].traffic.inFlight == 4)
         #expect(backends[1].differingStates == [.init(member: "lb-2", state: .down, reason: "connection refused")])
         #expect(backends.map(\.lastSuccess) == [nil, 7, nil, nil])
-        #expect(sum.pools[0].states == ["up": 4])
+        #expect(sum.pools[0].backendCountsByState == ["up": 4])
         #expect(sum.messages.map(\.member) == ["lb-1", "lb-2"] && sum.messages.map(\.otherMembers) == [["lb-2"], nil])
     }
 
@@ -262,8 +262,8 @@ extension TrafficSubjectList {
         let heads = all.filter { [.node, .pool].contains($0.kind) }
         self.init(
             hashes: all.map(\.hashValue),
-            topLevel: heads,
-            historyCount: heads.count + all.count { $0.kind == .backend }
+            nodeAndPools: heads,
+            subjectsWithHistoryCount: heads.count + all.count { $0.kind == .backend }
         )
     }
 }

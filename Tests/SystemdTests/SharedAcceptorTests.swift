@@ -219,7 +219,7 @@ struct SharedAcceptorTests {
     func broken() throws {
         let told = ReportedError()
         var hooks = SharedAcceptor.Hooks { close($0) }
-        hooks.broken = { told.code.store($0, ordering: .releasing) }
+        hooks.onSocketFailure = { told.code.store($0, ordering: .releasing) }
         var ends: [CInt] = [-1, -1]
         #expect(pipe(&ends) == 0)
         let acceptor = try SharedAcceptor.start(ends[0], hooks: hooks)

@@ -17,10 +17,10 @@ import Testing
         var queue = SpanQueue(limit: 1 << 20)
         queue.add(self.batch(2))
         queue.add(self.batch(3))
-        let message = queue.take(now: 0)
+        let message = queue.takeBatchesForExport(now: 0)
         #expect(message.map(\.count) == [2, 3] && queue.isEmpty)
         queue.complete(message, .accepted(rejected: 1), now: 0)
-        #expect(queue.counts == .init(exported: 4, rejected: 1) && queue.take(now: 1) == [])
+        #expect(queue.counts == .init(exported: 4, rejected: 1) && queue.takeBatchesForExport(now: 1) == [])
     }
 
     @Test func a_message_is_bounded() {
@@ -28,7 +28,7 @@ import Testing
         for _ in 0..<100 { queue.add(self.batch(200)) }
         var messages = 0
         while !queue.isEmpty {
-            let message = queue.take(now: 0)
+            let message = queue.takeBatchesForExport(now: 0)
             #expect(message.reduce(0) { $0 + $1.bytes.count } <= 512 << 10)
             queue.complete(message, .accepted(rejected: 0), now: 0)
             messages += 1
@@ -41,11 +41,11 @@ import Testing
         var queue = SpanQueue(limit: 3 * size)
         for _ in 0..<5 { queue.add(self.batch(1)) }
         #expect(queue.counts.dropped == 2)
-        let message = queue.take(now: 0)
+        let message = queue.takeBatchesForExport(now: 0)
         for _ in 0..<2 { queue.add(self.batch(1)) }
         // Requeued spans are older than those added in the meantime.
         queue.complete(message, .retryable(seconds: nil), now: 0)
-        #expect(queue.counts.dropped == 4 && queue.take(now: 100).count == 3)
+        #expect(queue.counts.dropped == 4 && queue.takeBatchesForExport(now: 100).count == 3)
         queue.limit = 0
         queue.add(self.batch(1))
         #expect(queue.isEmpty && queue.counts.dropped == 5)
@@ -56,11 +56,11 @@ import Testing
         queue.add(self.batch(1))
         var (now, pauses) = (0.0, [Double]())
         for outcome in [nil, nil, nil, 30, nil, 0, 100_000] as [Int?] {
-            let message = queue.take(now: now)
+            let message = queue.takeBatchesForExport(now: now)
             #expect(message.count == 1)
             queue.complete(message, .retryable(seconds: outcome), now: now)
             let began = now
-            while queue.take(now: now).isEmpty { now += 0.5 }
+            while queue.takeBatchesForExport(now: now).isEmpty { now += 0.5 }
             pauses.append(now - began)
             queue.add(self.batch(1))
         }

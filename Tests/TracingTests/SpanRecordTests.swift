@@ -80,7 +80,7 @@ import Testing
         let attributes = span.attributes(9)
         #expect(attributes.prefix(3) == ["a=b", "number=503", "wrong=a\u{FFFD}b"])
         // The truncated value and its ellipsis fit the limit.
-        #expect(attributes[3] == "long=" + String(repeating: "é", count: (SpanSanitizer.limit - 3) / 2) + "…")
+        #expect(attributes[3] == "long=" + String(repeating: "é", count: (SpanSanitizer.maxValueLength - 3) / 2) + "…")
         let event = Message(span.all(11).first ?? [])
         #expect(event.number(1) == 1_500 && event.text(2) == "retry" && event.attributes(3) == ["backend=b1"])
     }
@@ -116,7 +116,7 @@ import Testing
             record.end(as: "GET", times: (1, 2), hasFailed: false, into: &batch)
         }
         let source = OTLPRequestEncoder([("service.name", "apus"), ("zone", "a")], version: "1.2")
-        let message = Message(source.message(with: [batch, batch]))
+        let message = Message(source.encodeRequest(with: [batch, batch]))
         let resource = Message(message.all(1).first ?? [])
         #expect(Message(resource.all(1).first ?? []).attributes(1) == ["service.name=apus", "zone=a"])
         let scope = Message(resource.all(2).first ?? [])

@@ -81,7 +81,7 @@ struct CommandLineTests {
         ]
     )
     func check(written: [String], meant: [String]) {
-        #expect(CheckCommand.arguments(from: written) == meant)
+        #expect(CheckCommand.translateCompatibilityArguments(from: written) == meant)
     }
 
     @Test(
@@ -91,7 +91,7 @@ struct CommandLineTests {
         ]
     )
     func other(written: [String]) {
-        #expect(CheckCommand.arguments(from: written) == written)
+        #expect(CheckCommand.translateCompatibilityArguments(from: written) == written)
     }
 
     @Test(

@@ -8,7 +8,7 @@ struct DrainProgressTests {
     private func text(inFlight: Int, keepsSessions: Bool = false, sessions: Int? = nil, end: Int? = nil) -> String {
         var backend = BackendReport()
         (backend.inFlight, backend.keepsSessions) = (.init(local: 1, cluster: inFlight), keepsSessions)
-        backend.sessionsEnd = end
+        backend.sessionsClosedAt = end
         return DrainProgress(backend, sessions: sessions).statusLine(now: 1_000_000)
     }
 
@@ -34,8 +34,8 @@ struct DrainProgressTests {
     @Test("an idle backend without sessions is not waited for")
     func idle() {
         var backend = BackendReport()
-        #expect(!DrainProgress(backend).isWaiting)
+        #expect(!DrainProgress(backend).hasRemainingWork)
         backend.keepsSessions = true
-        #expect(DrainProgress(backend).isWaiting)
+        #expect(DrainProgress(backend).hasRemainingWork)
     }
 }

@@ -29,7 +29,7 @@ struct SocketUnitTests {
             for directory in directories + [directory] { rmdir(directory) }
         }
         for file in files { try self.write("", to: file) }
-        #expect(SocketUnits(in: [directory]).highestInstance == 3)
+        #expect(SocketUnits(in: [directory]).highestEnabledInstance == 3)
         try self.write("[Socket]\nListenStream=9902\nFileDescriptorName=health\n", to: files[0])
         try self.write("[Socket]\nListenStream = 127.0.0.1:81\nListenStream=/run/a.sock\n", to: files[1])
         #expect(SocketUnits(in: [directory]).sockets["health"] == [.ip("::", port: 9_902)])
@@ -40,7 +40,7 @@ struct SocketUnitTests {
         try self.write("[Socket]\nListenStream=82\n", to: files[5])
         #expect(SocketUnits(in: [directory, directories[2]]).sockets["plain.socket"] == [.ip("::", port: 82)])
         #expect(SocketUnits(in: []).sockets["health"] == [.ip("::", port: 9_902)])
-        #expect(SocketUnits(in: []).highestInstance == 1)
+        #expect(SocketUnits(in: []).highestEnabledInstance == 1)
     }
 
     @Test("the port for HTTP/3 is held only where its unit is enabled")

@@ -111,18 +111,18 @@ struct TopViewTests {
     @Test("control characters in screen lines are escaped")
     func screenLines() {
         let line = ScreenLine(text: "lb-2\u{1B}[2J\n does not answer", style: .alarm)
-        #expect(line.colored == "\u{1B}[31m" + #"lb-2\u{1b}[2J\n does not answer"# + "\u{1B}[0m")
+        #expect(line.ansiStyledText == "\u{1B}[31m" + #"lb-2\u{1b}[2J\n does not answer"# + "\u{1B}[0m")
     }
 
     @Test("lines that do not fit are counted")
     func fits() {
         let lines = (1...10).map { ScreenLine(text: "line \($0)", style: .alarm) }
-        #expect(ScreenLine.fitted(lines, rows: 10, columns: 80) == lines)
-        let cut = ScreenLine.fitted(lines, rows: 3, columns: 4)
+        #expect(ScreenLine.truncatedToScreen(lines, rows: 10, columns: 80) == lines)
+        let cut = ScreenLine.truncatedToScreen(lines, rows: 3, columns: 4)
         #expect(cut.map(\.text) == ["line", "line", "... "])
-        #expect(ScreenLine.fitted(lines, rows: 4, columns: 80).last?.text == "... and 7 more lines")
-        #expect(ScreenLine.fitted(lines, rows: 0, columns: 0).count == 2)
-        #expect(cut[0].colored == "\u{1B}[31mline\u{1B}[0m")
-        #expect(ScreenLine(text: "a").colored == "a")
+        #expect(ScreenLine.truncatedToScreen(lines, rows: 4, columns: 80).last?.text == "... and 7 more lines")
+        #expect(ScreenLine.truncatedToScreen(lines, rows: 0, columns: 0).count == 2)
+        #expect(cut[0].ansiStyledText == "\u{1B}[31mline\u{1B}[0m")
+        #expect(ScreenLine(text: "a").ansiStyledText == "a")
     }
 }

@@ -12,9 +12,9 @@ package struct CORSRules: Sendable, Equatable {
     ]
 
     /// The allowed origins; nil allows all.
-    private let origins: [OriginPattern]?
-    private let methods: [String]
-    private let headers: [String]
+    private let allowedOrigins: [OriginPattern]?
+    private let allowedMethods: [String]
+    private let allowedHeaders: [String]
     private let exposedHeaders: [String]
     private let allowsCredentials: Bool
     private let maxAge: Int?
@@ -22,25 +22,25 @@ package struct CORSRules: Sendable, Equatable {
     /// Creates a CORS policy.
     ///
     /// - Parameters:
-    ///   - origins: The allowed origins; nil allows all.
-    ///   - methods: The allowed methods; empty allows all.
-    ///   - headers: The allowed request headers; empty allows all.
+    ///   - allowedOrigins: The allowed origins; nil allows all.
+    ///   - allowedMethods: The allowed methods; empty allows all.
+    ///   - allowedHeaders: The allowed request headers; empty allows all.
     ///   - exposedHeaders: The response headers that scripts may read beyond the safelisted ones.
     ///   - allowsCredentials: Whether browsers may send credentials. Ignored if all origins are allowed.
     ///   - maxAge: The preflight cache time in seconds; nil uses the browser's default.
     package init(
-        origins: [OriginPattern]?,
-        methods: [String] = [],
-        headers: [String] = [],
+        allowedOrigins: [OriginPattern]?,
+        allowedMethods: [String] = [],
+        allowedHeaders: [String] = [],
         exposedHeaders: [String] = [],
         allowsCredentials: Bool = false,
         maxAge: Int? = nil
     ) {
-        self.origins = origins
-        self.methods = methods
-        self.headers = headers
+        self.allowedOrigins = allowedOrigins
+        self.allowedMethods = allowedMethods
+        self.allowedHeaders = allowedHeaders
         self.exposedHeaders = exposedHeaders
-        self.allowsCredentials = allowsCredentials && origins != nil
+        self.allowsCredentials = allowsCredentials && allowedOrigins != nil
         self.maxAge = maxAge
     }
 
@@ -48,7 +48,7 @@ package struct CORSRules: Sendable, Equatable {
     package func responseHeaders(to origin: [UInt8]?) -> [Line] {
         var lines = allowOriginHeaders(for: origin)
         let isAllowed = !lines.isEmpty
-        if origins != nil { lines.append(("Vary", "Origin")) }
+        if allowedOrigins != nil { lines.append(("Vary", "Origin")) }
         if isAllowed, !exposedHeaders.isEmpty {
             lines.append(("Access-Control-Expose-Headers", exposedHeaders.joined(separator: ", ")))
         }
@@ -66,9 +66,14 @@ package struct CORSRules: Sendable, Equatable {
         var lines = allowOriginHeaders(for: origin)
         if !lines.isEmpty {
             let wanted = String(decoding: method, as: UTF8.self)
-            lines.append(("Access-Control-Allow-Methods", methods.isEmpty ? wanted : methods.joined(separator: ", ")))
-            if !headers.isEmpty {
-                lines.append(("Access-Control-Allow-Headers", headers.joined(separator: ", ")))
+            lines.append(
+                (
+                    "Access-Control-Allow-Methods",
+                    allowedMethods.isEmpty ? wanted : allowedMethods.joined(separator: ", ")
+                )
+            )
+            if !allowedHeaders.isEmpty {
+                lines.append(("Access-Control-Allow-Headers", allowedHeaders.joined(separator: ", ")))
             } else if let names {
                 lines.append(("Access-Control-Allow-Headers", String(decoding: names, as: UTF8.self)))
             }
@@ -79,8 +84,8 @@ package struct CORSRules: Sendable, Equatable {
     }
 
     private func allowOriginHeaders(for origin: [UInt8]?) -> [Line] {
-        guard let origins else { return [("Access-Control-Allow-Origin", "*")] }
-        guard let origin, origins.contains(where: { $0.matches(origin) }) else { return [] }
+        guard let allowedOrigins else { return [("Access-Control-Allow-Origin", "*")] }
+        guard let origin, allowedOrigins.contains(where: { $0.matches(origin) }) else { return [] }
         let allowed: Line = ("Access-Control-Allow-Origin", String(decoding: origin, as: UTF8.self))
         return allowsCredentials ? [allowed, ("Access-Control-Allow-Credentials", "true")] : [allowed]
     }

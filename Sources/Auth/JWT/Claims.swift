@@ -14,7 +14,7 @@ package struct Claims: Sendable, Equatable {
 
     /// Returns nil unless `json` is a JSON object.
     package init?(json: [UInt8]) {
-        guard let values = JWTValue.object(json) else { return nil }
+        guard let values = JWTValue.decodeObject(json) else { return nil }
         self.values = values
     }
 

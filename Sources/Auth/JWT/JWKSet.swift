@@ -23,7 +23,7 @@ package struct JWKSet: Sendable, Equatable {
 
     /// Parses a JWK Set or a single JWK, skipping keys of unsupported types.
     package init(document: [UInt8]) throws(ParseError) {
-        guard let object = JWTValue.object(document) else {
+        guard let object = JWTValue.decodeObject(document) else {
             throw ParseError(message: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
         }
         let listed: [JWTValue]
@@ -32,7 +32,7 @@ package struct JWKSet: Sendable, Equatable {
         case nil where object["kty"] != nil: listed = [.object(object)]
         default: throw ParseError(message: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
         }
-        keys = listed.compactMap(Self.key)
+        keys = listed.compactMap(Self.parseJWK)
         guard !keys.isEmpty else {
             throw ParseError(
                 message:
@@ -42,9 +42,9 @@ package struct JWKSet: Sendable, Equatable {
         }
     }
 
-    private static func key(_ value: JWTValue) -> Key? {
+    private static func parseJWK(_ value: JWTValue) -> Key? {
         guard case .object(let object) = value, ["sig", nil].contains(object["use"]?.string),
-            let key = key(object), key.hasAcceptableSize
+            let key = parseJWK(object), key.hasAcceptableSize
         else { return nil }
         let algorithm = object["alg"]?.string
         let known = algorithm.flatMap(SignatureAlgorithm.init)
@@ -53,7 +53,7 @@ package struct JWKSet: Sendable, Equatable {
         return Key(key: key, keyID: object["kid"]?.string, algorithm: known)
     }
 
-    private static func key(_ object: [String: JWTValue]) -> VerifyingKey? {
+    private static func parseJWK(_ object: [String: JWTValue]) -> VerifyingKey? {
         func bytes(_ name: String) -> [UInt8]? {
             object[name]?.string.flatMap { Base64.decode(Array($0.utf8), as: .url) }
         }

@@ -40,7 +40,7 @@ package enum JWTValue: Sendable, Equatable, Codable {
     }
 
     /// Decodes a JSON object; nil for anything else, and for an object that exceeds ``JSONLimits``.
-    static func object(_ bytes: [UInt8]) -> [String: JWTValue]? {
+    static func decodeObject(_ bytes: [UInt8]) -> [String: JWTValue]? {
         guard JSONLimits.isWithinLimits(bytes) else { return nil }
         return try? JSONDecoder().decode([String: JWTValue].self, from: Data(bytes))
     }

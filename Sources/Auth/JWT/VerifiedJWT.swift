@@ -52,7 +52,7 @@ package struct JWTValidationRules: Sendable, Equatable {
 /// A JSON Web Token with a valid signature and valid claims (RFC 7519).
 package struct VerifiedJWT: Sendable, Equatable {
     /// The limit on JSON values in the JWT header, which is decoded before the signature is verified.
-    private static let headerValueLimit = 128
+    private static let maxJSONValuesInHeader = 128
 
     package let claims: Claims
     /// The expiry time in Unix seconds, if any.
@@ -69,8 +69,8 @@ package struct VerifiedJWT: Sendable, Equatable {
     package init(_ text: [UInt8], keys: JWKSet, rules: JWTValidationRules, now: Int) throws(JWTError) {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
-            JSONLimits.isWithinLimits(headerJSON, valueLimit: Self.headerValueLimit),
-            let head = JWTValue.object(headerJSON),
+            JSONLimits.isWithinLimits(headerJSON, valueLimit: Self.maxJSONValuesInHeader),
+            let head = JWTValue.decodeObject(headerJSON),
             let payload = Base64.decode(Array(parts[1]), as: .url),
             let signature = Base64.decode(Array(parts[2]), as: .url),
             // Reject a JWT with `crit`, which lists mandatory extensions (RFC 7515 section 4.1.11); none is supported.
@@ -86,14 +86,14 @@ package struct VerifiedJWT: Sendable, Equatable {
                 && candidate.key.isValid(signature, of: signed, by: algorithm)
         }
         guard isSigned else { throw .invalidSignature }
-        guard let claims = JWTValue.object(payload) else { throw .malformed }
+        guard let claims = JWTValue.decodeObject(payload) else { throw .malformed }
         self.claims = Claims(claims)
         expiry = claims["exp"]?.number
-        try check(rules, now: Double(now))
+        try validateClaims(rules, now: Double(now))
     }
 
     /// Validates the token's lifetime, issuer and audience.
-    package func check(_ rules: JWTValidationRules, now: Double) throws(JWTError) {
+    package func validateClaims(_ rules: JWTValidationRules, now: Double) throws(JWTError) {
         let leeway = Double(rules.leeway)
         // A non-numeric expiry counts as expired.
         if let value = claims["exp"], value.number.map({ $0 + leeway <= now }) ?? true { throw .expired }

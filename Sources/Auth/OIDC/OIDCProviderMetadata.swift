@@ -27,7 +27,7 @@ package enum OIDCError: Error, Sendable, Equatable {
 
 /// A provider's discovery document (OpenID Connect Discovery 1.0), and builders for requests to it.
 package struct OIDCProviderMetadata: Sendable, Equatable {
-    package typealias Pairs = [(name: String, value: String)]
+    package typealias NameValuePairs = [(name: String, value: String)]
 
     private let client: Route.OIDC.Client
     private let authorizationEndpoint: String
@@ -45,7 +45,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
     }
 
     package init(document: [UInt8], for client: Route.OIDC.Client) throws(OIDCError) {
-        guard let metadata = JWTValue.object(document), let issuer = metadata["issuer"]?.string else {
+        guard let metadata = JWTValue.decodeObject(document), let issuer = metadata["issuer"]?.string else {
             throw .unavailable("the discovery document is not a JSON object with an issuer")
         }
         guard issuer.utf8.elementsEqual(client.issuer.utf8) else {
@@ -112,8 +112,8 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
     // MARK: Back channel
 
     /// The headers and body of a POST with client authentication.
-    package func authenticatedRequest(_ pairs: Pairs) -> (fields: Pairs, body: [UInt8]) {
-        var (headers, pairs): (Pairs, Pairs) = (
+    package func authenticatedRequest(_ pairs: NameValuePairs) -> (fields: NameValuePairs, body: [UInt8]) {
+        var (headers, pairs): (NameValuePairs, NameValuePairs) = (
             [("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json")], pairs
         )
         // Providers disagree on how to escape the client secret in Basic auth, so prefer sending it in the POST body.
@@ -135,11 +135,11 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
         return other
     }
 
-    private static func url(_ endpoint: String, _ pairs: Pairs) -> String {
+    private static func url(_ endpoint: String, _ pairs: NameValuePairs) -> String {
         endpoint + (endpoint.contains("?") ? "&" : "?") + formEncoded(pairs)
     }
 
-    private static func formEncoded(_ pairs: Pairs) -> String {
+    private static func formEncoded(_ pairs: NameValuePairs) -> String {
         pairs.map { "\($0.name)=\(escaped($0.value))" }.joined(separator: "&")
     }
 

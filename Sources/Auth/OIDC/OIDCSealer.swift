@@ -86,12 +86,12 @@ package struct OIDCLoginAttempt: Packable, Sendable, Equatable {
     /// The start time in Unix milliseconds.
     package private(set) var startedAt: UInt64 = 0
     /// The originally requested path and query.
-    package var target = ""
+    package var originalRequestTarget = ""
 
     package init() {}
 
-    package init(target: String, now: UInt64, using random: inout some RandomNumberGenerator) {
-        (secret, startedAt, self.target) = (random.bytes(32), now, target)
+    package init(originalRequestTarget: String, now: UInt64, using random: inout some RandomNumberGenerator) {
+        (secret, startedAt, self.originalRequestTarget) = (random.bytes(32), now, originalRequestTarget)
     }
 
     private func deriveSecret(_ purpose: String) -> [UInt8] {
@@ -111,6 +111,6 @@ package struct OIDCLoginAttempt: Packable, Sendable, Equatable {
     package mutating func pack(_ packer: inout Packer) {
         packer.data(&secret)
         packer.number(&startedAt)
-        packer.string(&target)
+        packer.string(&originalRequestTarget)
     }
 }

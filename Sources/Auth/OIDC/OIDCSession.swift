@@ -13,7 +13,7 @@ package struct OIDCTokenResponse: Sendable, Equatable {
 
     /// Parses a token endpoint response.
     package init(status: Int, body: [UInt8]) throws(OIDCError) {
-        let response = JWTValue.object(body)
+        let response = JWTValue.decodeObject(body)
         guard status == 200, let response, response["error"] == nil else {
             let code = response?["error"]?.string.map(OIDCError.sanitizedCode)
             let text = "the provider returned status \(status)" + (code.map { ": \($0)" } ?? "")

@@ -5,12 +5,12 @@ import Cryptography
 /// crypt(3) cannot compute it, because its MD5 scheme has a different prefix and the prefix is part of the hashed
 /// input.
 enum ApacheMD5Hash {
-    static let magic = "$apr1$"
+    static let hashPrefix = "$apr1$"
     static let alphabet = Array("./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
 
     /// Whether `text` has a salt and a complete hash.
     static func isWellFormed(_ text: String) -> Bool {
-        let parts = text.utf8.dropFirst(magic.utf8.count).split(
+        let parts = text.utf8.dropFirst(hashPrefix.utf8.count).split(
             separator: UInt8(ascii: "$"),
             omittingEmptySubsequences: false
         )
@@ -19,9 +19,9 @@ enum ApacheMD5Hash {
 
     /// Hashes a password, reusing the salt of the existing `$apr1$` hash in `text`.
     static func make(_ password: [UInt8], as text: String) -> [UInt8] {
-        let salt = Array(text.utf8.dropFirst(magic.utf8.count).prefix { $0 != UInt8(ascii: "$") })
+        let salt = Array(text.utf8.dropFirst(hashPrefix.utf8.count).prefix { $0 != UInt8(ascii: "$") })
         let inner = MD5.hash(password + salt + password)
-        var start = password + Array(magic.utf8) + salt
+        var start = password + Array(hashPrefix.utf8) + salt
         for index in password.indices { start.append(inner[index % inner.count]) }
         var length = password.count
         while length > 0 {
@@ -36,11 +36,11 @@ enum ApacheMD5Hash {
             bytes += round & 1 == 1 ? digest : password
             digest = MD5.hash(bytes)
         }
-        return Array(magic.utf8) + salt + [UInt8(ascii: "$")] + digits(of: digest)
+        return Array(hashPrefix.utf8) + salt + [UInt8(ascii: "$")] + cryptBase64(of: digest)
     }
 
     /// Encodes a digest in crypt's permuted byte order, six bits at a time, lowest first.
-    private static func digits(of digest: [UInt8]) -> [UInt8] {
+    private static func cryptBase64(of digest: [UInt8]) -> [UInt8] {
         var text: [UInt8] = []
         func write(_ bytes: [Int], count: Int) {
             var bits = bytes.reduce(0) { $0 << 8 | Int(digest[$1]) }

@@ -37,7 +37,7 @@ package struct PasswordHash: Sendable, Hashable {
                 salt: Array(bytes.dropFirst(SHA1.byteCount))
             )
         }
-        if text.hasPrefix(ApacheMD5Hash.magic) { return ApacheMD5Hash.isWellFormed(text) ? .apache : nil }
+        if text.hasPrefix(ApacheMD5Hash.hashPrefix) { return ApacheMD5Hash.isWellFormed(text) ? .apache : nil }
         return isCompleteCryptHash(text) ? .crypt : nil
     }
 

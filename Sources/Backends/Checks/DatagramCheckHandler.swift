@@ -8,7 +8,7 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
     /// The maximum UDP payload size in bytes.
-    private static let maxResponse = 65_507
+    private static let maxResponseSize = 65_507
 
     private let expected: [UInt8]
     private var onCompletion: ((Bool?) -> Void)?
@@ -29,7 +29,7 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     ) -> EventLoopFuture<any Channel> {
         let handler = DatagramCheckHandler(expecting: bytes, onCompletion: onCompletion)
         return DatagramBootstrap(group: eventLoop)
-            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.maxResponse))
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.maxResponseSize))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(handler) }
             }

@@ -6,7 +6,7 @@ struct GRPCHealthCodec {
     /// The maximum size of a health response message, in bytes.
     ///
     /// One that holds only a status takes two bytes.
-    private static let maxMessage = 1_024
+    private static let maxMessageSize = 1_024
 
     enum Outcome: Equatable {
         case serving
@@ -25,7 +25,7 @@ struct GRPCHealthCodec {
     /// Encodes the request with its five-byte gRPC prefix.
     ///
     /// An empty service name checks the whole server.
-    static func request(service: String) -> ByteBuffer {
+    static func encodeRequest(service: String) -> ByteBuffer {
         var message = ByteBuffer()
         if !service.isEmpty {
             // Protobuf field 1: a string with a varint length.
@@ -49,7 +49,7 @@ struct GRPCHealthCodec {
     /// Consumes response bytes and returns the outcome, or nil if more are needed.
     mutating func read(_ arrived: ByteBuffer) -> Outcome? {
         self.buffer.writeImmutableBuffer(arrived)
-        guard self.buffer.readableBytes <= Self.limits.headerSize + Self.maxMessage else {
+        guard self.buffer.readableBytes <= Self.limits.headerSize + Self.maxMessageSize else {
             return .failed(Self.invalidResponseReason)
         }
         let parser = HeadParser()
@@ -114,7 +114,7 @@ struct GRPCHealthCodec {
             case .nonCanonicalSizeLine(let size, _), .repaired(let size, _), .drop(let size): count = size
             case .end: return self.finalOutcome
             case .needMore:
-                return self.message.readableBytes > Self.maxMessage ? .failed(Self.invalidResponseReason) : nil
+                return self.message.readableBytes > Self.maxMessageSize ? .failed(Self.invalidResponseReason) : nil
             case .failed: return .failed(Self.invalidResponseReason)
             }
             rest = UnsafeRawBufferPointer(rebasing: rest[count...])
@@ -125,7 +125,7 @@ struct GRPCHealthCodec {
     private var finalOutcome: Outcome {
         guard let status = self.status else { return .failed("gRPC: no status") }
         guard status == "0" else { return .failed("gRPC: status \(status)\(self.reason)") }
-        guard self.message.readableBytes <= Self.maxMessage else { return .failed(Self.invalidResponseReason) }
+        guard self.message.readableBytes <= Self.maxMessageSize else { return .failed(Self.invalidResponseReason) }
         switch self.servingStatus {
         case 1?: return .serving
         case 2?: return .failed("gRPC: not serving")

@@ -99,7 +99,7 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
         self.unwrapInboundIn(data).withUnsafeReadableBytes { self.session.receive($0, now: now) }
         self.session.dispatchEvents()
         self.flushSession()
-        if self.session.isOver { context.close(promise: nil) }
+        if self.session.isTerminated { context.close(promise: nil) }
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {

@@ -20,7 +20,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     private var expectedResponse: HealthCheckProbe.ExpectedResponse
     /// The bytes received so far by a text check.
-    private var bytes = ByteBuffer()
+    private var receivedBytes = ByteBuffer()
     private var ended: ((Int?, String?) -> Void)?
     private var failureReason: String?
     /// Called once when the TLS handshake completes; never called for a plaintext check.
@@ -67,11 +67,11 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     /// Searches the newly received bytes for `text`.
     private func search(for text: [UInt8], in arrived: ByteBuffer) {
-        let before = self.bytes.readableBytes
-        self.bytes.writeImmutableBuffer(arrived)
-        if self.bytes.withUnsafeReadableBytes({ $0.contains(text, from: before - text.count + 1) }) {
+        let before = self.receivedBytes.readableBytes
+        self.receivedBytes.writeImmutableBuffer(arrived)
+        if self.receivedBytes.withUnsafeReadableBytes({ $0.contains(text, from: before - text.count + 1) }) {
             self.complete(Self.textMatchStatus)
-        } else if self.bytes.readableBytes > Self.maxSearchedBytes {
+        } else if self.receivedBytes.readableBytes > Self.maxSearchedBytes {
             self.failureReason = Self.mismatchReason
             self.complete(nil)
         }
@@ -94,8 +94,9 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     func connectionEnded() {
         guard self.ended != nil else { return }
         switch self.expectedResponse {
-        case .response(let response) where self.failureReason == nil: self.handle(response.ended())
-        case .text where self.bytes.readableBytes > 0: self.failureReason = self.failureReason ?? Self.mismatchReason
+        case .response(let response) where self.failureReason == nil: self.handle(response.outcomeAtEndOfInput())
+        case .text where self.receivedBytes.readableBytes > 0:
+            self.failureReason = self.failureReason ?? Self.mismatchReason
         default: break
         }
         self.complete(nil)

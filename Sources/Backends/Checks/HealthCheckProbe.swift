@@ -44,7 +44,7 @@ struct HealthCheckProbe {
             self.expectedResponse = .datagram(expected)
         case .grpc(let service):
             self.kind = .http(expectedStatuses: [200...200])
-            self.request = GRPCHealthCodec.request(service: service)
+            self.request = GRPCHealthCodec.encodeRequest(service: service)
             self.expectedResponse = .response(HealthCheckResponseReader())
         case .http(let request):
             self.kind = .http(expectedStatuses: request.expectedStatuses)

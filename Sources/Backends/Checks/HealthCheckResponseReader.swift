@@ -28,7 +28,7 @@ struct HealthCheckResponseReader {
         self.expected = body.map { ($0.0, $0.statuses) }
         self.reader = BufferedResponseReader(
             isHeadRequest: isHeadRequest,
-            maxContent: ExpectedBody.maxSize - 1,
+            maxBodySize: ExpectedBody.maxSize - 1,
             keepsHeaders: false
         )
     }
@@ -37,7 +37,7 @@ struct HealthCheckResponseReader {
         let before = self.reader.content.readableBytes
         let progress = self.reader.read(arrived)
         guard let status = self.reader.status else { return progress == .failed ? .invalid(nil) : .incomplete }
-        guard let expected = self.expected(at: status) else { return .status(status) }
+        guard let expected = self.expectedBody(at: status) else { return .status(status) }
         if self.reader.content.withUnsafeReadableBytes({ expected.isFound(in: Self.searchedPrefix($0), from: before) })
         {
             return .status(status)
@@ -49,15 +49,15 @@ struct HealthCheckResponseReader {
         }
     }
 
-    func ended() -> Outcome {
-        guard self.reader.ended() == .complete, let status = self.reader.status,
-            let expected = self.expected(at: status)
+    func outcomeAtEndOfInput() -> Outcome {
+        guard self.reader.progressAtEOF() == .complete, let status = self.reader.status,
+            let expected = self.expectedBody(at: status)
         else { return .invalid(nil) }
         return self.evaluate(status, expected)
     }
 
     /// Returns the body content required for this status, if any.
-    private func expected(at status: Int) -> ExpectedBody? {
+    private func expectedBody(at status: Int) -> ExpectedBody? {
         self.expected.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
     }
 

@@ -10,7 +10,7 @@ import NIOCore
 /// Confined to the control event loop.
 final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// Nanoseconds per event loop iteration that may be spent starting checks.
-    private static let iterationBudget: UInt64 = 6_000_000
+    private static let timeBudgetPerLoopIteration: UInt64 = 6_000_000
     /// A deadline missed by more than this many nanoseconds counts as a process stall.
     private static let stallThreshold: UInt64 = 100_000_000
     /// Nanoseconds between batches of checks.
@@ -25,7 +25,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// The number of process stalls detected.
     ///
     /// A check that times out during a stall says nothing about its backend.
-    private(set) var stallCount = 0
+    private(set) var processStallCount = 0
     private var queuedCheckers = CircularBuffer<HealthChecker>()
     /// When the first check of the current event loop iteration started, if any has.
     private var iterationStart: UInt64?
@@ -34,7 +34,7 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     private var retainedSelf: HealthCheckScheduler?
 
     /// The number of health checks that are due but have not started.
-    var waitingCount: Int { self.queuedCheckers.count }
+    var queuedCheckCount: Int { self.queuedCheckers.count }
 
     init(eventLoop: any EventLoop) {
         self.eventLoop = eventLoop
@@ -56,7 +56,9 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     }
 
     /// Counts a stall if a timer fired much later than `due`.
-    func recordDeadline(due: UInt64, now: UInt64) { if now > due &+ Self.stallThreshold { self.stallCount += 1 } }
+    func detectProcessStall(due: UInt64, now: UInt64) {
+        if now > due &+ Self.stallThreshold { self.processStallCount += 1 }
+    }
 
     override func deadlineReached(now: UInt64) {
         // Start at least one check, even if the budget is used up.
@@ -66,13 +68,13 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
 
     private func scheduleNextBatch() {
         self.retainedSelf = self
-        self.timers.set(self, now: NIODeadline.now().uptimeNanoseconds, after: 0)
+        self.timers.setDeadline(self, now: NIODeadline.now().uptimeNanoseconds, after: 0)
     }
 
     /// Whether more checks may start in this event loop iteration.
     private var hasIterationBudget: Bool {
         let now = NIODeadline.now().uptimeNanoseconds
-        if let iterationStart = self.iterationStart { return now &- iterationStart < Self.iterationBudget }
+        if let iterationStart = self.iterationStart { return now &- iterationStart < Self.timeBudgetPerLoopIteration }
         self.iterationStart = now
         let pace = NIOLoopBound(self, eventLoop: self.eventLoop)
         self.eventLoop.execute { pace.value.iterationStart = nil }

@@ -27,7 +27,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     private let sendProxy: ProxyProtocolHeader.Version?
     private let tls: BackendTLS?
     private let isHTTP2: Bool
-    private let report: (HealthCheckStateMachine.Conclusion) -> Void
+    private let report: (HealthCheckStateMachine.CheckOutcome) -> Void
     /// Closes idle connections to the backend; reports on the event loop whether there were any.
     private let closeIdleConnections: ((@escaping @Sendable (Bool) -> Void) -> Void)?
     private let timeout: Duration
@@ -35,24 +35,24 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     private var isTimeoutExtended = false
     /// Consecutive checks that got a response only after idle connections were closed.
     private var consecutiveBlockedChecks = 0
-    private var machine: HealthCheckStateMachine
+    private var stateMachine: HealthCheckStateMachine
     private var random: FastGenerator
     /// The deadline, in nanoseconds of the monotonic clock.
-    private var due = UInt64.max
+    private var deadlineNanoseconds = UInt64.max
     /// The value of ``HealthCheckScheduler/processStallCount`` when the deadline was set.
     private var previousStallCount = 0
     /// Whether a check is queued in the scheduler.
-    private var isDue = false
+    private var isQueuedInScheduler = false
     /// Retains the checker while it may have a deadline, because the timer wheel does not.
     private var retainedSelf: HealthChecker?
     private var connection: CheckConnection?
     private var pendingConnection: CheckConnection?
     /// The sequence number of the check in progress, or nil between checks.
-    private var currentCheck: UInt64?
+    private var currentCheckID: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
     private(set) var failureReason: String?
     /// The phase in which the last check timed out; nil if it did not time out.
-    private(set) var lastTimeout: OverloadDetector.Timeout?
+    private(set) var lastTimeoutPhase: OverloadDetector.Timeout?
 
     /// Creates a checker without starting it.
     ///
@@ -70,7 +70,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         history: CheckHistory.State = .unchecked,
         seed: UInt64,
         closeIdleConnections: ((@escaping @Sendable (Bool) -> Void) -> Void)? = nil,
-        report: @escaping (HealthCheckStateMachine.Conclusion) -> Void
+        report: @escaping (HealthCheckStateMachine.CheckOutcome) -> Void
     ) {
         self.eventLoop = eventLoop
         self.scheduler = scheduler
@@ -89,7 +89,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         // gRPC uses HTTP/2 on any port.
         self.isHTTP2 = isHTTP2 && (isBackend || probe.isGRPC)
         self.random = FastGenerator(seed: seed)
-        self.machine = HealthCheckStateMachine(
+        self.stateMachine = HealthCheckStateMachine(
             kind: probe.kind,
             schedule: CheckSchedule(interval: check.interval),
             timeout: check.timeout,
@@ -102,39 +102,39 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// The health state derived from the results so far.
-    var history: CheckHistory { self.machine.history }
+    var history: CheckHistory { self.stateMachine.history }
 
     func start() {
         self.retainedSelf = self
-        self.perform(self.machine.start(using: &self.random))
+        self.perform(self.stateMachine.start(using: &self.random))
     }
 
     /// Runs a check as soon as possible, unless one is in progress; the next is due one interval later.
     func checkNow() {
-        guard self.currentCheck == nil, !self.isDue else { return }
-        self.isDue = true
+        guard self.currentCheckID == nil, !self.isQueuedInScheduler else { return }
+        self.isQueuedInScheduler = true
         self.scheduler.begin(self)
     }
 
     /// Called by the scheduler to start the queued check; does nothing if the checker has been stopped.
     func begin() {
-        guard self.isDue else { return }
-        self.isDue = false
-        self.perform(self.machine.tick())
+        guard self.isQueuedInScheduler else { return }
+        self.isQueuedInScheduler = false
+        self.perform(self.stateMachine.tick())
     }
 
     /// Schedules the next health check earlier than the regular interval would.
     func checkSoon() {
-        guard let delay = self.machine.fastDelay(using: &self.random),
-            NIODeadline.now().uptimeNanoseconds &+ delay.nanoseconds < self.due
+        guard let delay = self.stateMachine.fastRecheckDelay(using: &self.random),
+            NIODeadline.now().uptimeNanoseconds &+ delay.nanoseconds < self.deadlineNanoseconds
         else { return }
         self.schedule(after: delay)
     }
 
     /// Stops checking permanently.
     func stop() {
-        self.perform(self.machine.stop())
-        self.isDue = false
+        self.perform(self.stateMachine.stop())
+        self.isQueuedInScheduler = false
         self.scheduler.timers.remove(self)
         self.retainedSelf = nil
     }
@@ -144,17 +144,17 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         case .none:
             break
         case .schedule(let delay):
-            self.currentCheck = nil
-            self.scheduleNext(after: delay)
+            self.currentCheckID = nil
+            self.scheduleNextCheck(after: delay)
         case .connect(let check, let timeout):
             self.schedule(after: timeout)
             self.connect(check: check, timeout: timeout)
         case .sendRequest:
             if let request = self.probe.request { self.connection?.send(request) }
         case .conclude(let conclusion):
-            self.recordBlocking(didRespond: conclusion.failure == nil)
+            self.disableKeepAliveIfBlocking(didRespond: conclusion.failure == nil)
             self.closeConnection()
-            self.scheduleNext(after: conclusion.nextCheckDelay)
+            self.scheduleNextCheck(after: conclusion.nextCheckDelay)
             self.report(conclusion)
         case .abandon:
             self.closeConnection()
@@ -162,7 +162,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Schedules the next check, aligned with a batch.
-    private func scheduleNext(after delay: Duration) {
+    private func scheduleNextCheck(after delay: Duration) {
         self.schedule(
             after: delay + HealthCheckScheduler.batchingDelay(after: delay, now: NIODeadline.now().uptimeNanoseconds)
         )
@@ -170,35 +170,35 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     private func schedule(after delay: Duration) {
         let now = NIODeadline.now().uptimeNanoseconds
-        self.due = now &+ delay.nanoseconds
-        self.previousStallCount = self.scheduler.stallCount
-        self.scheduler.timers.set(self, now: now, after: delay.nanoseconds)
+        self.deadlineNanoseconds = now &+ delay.nanoseconds
+        self.previousStallCount = self.scheduler.processStallCount
+        self.scheduler.timers.setDeadline(self, now: now, after: delay.nanoseconds)
     }
 
     /// Starts the next check or times out the current one.
     override func deadlineReached(now: UInt64) {
-        self.scheduler.recordDeadline(due: self.due, now: now)
-        guard let check = self.currentCheck else { return self.checkNow() }
+        self.scheduler.detectProcessStall(due: self.deadlineNanoseconds, now: now)
+        guard let check = self.currentCheckID else { return self.checkNow() }
         // A stalled process may not have sent the request or read the response, which is not the backend's failure.
-        if self.previousStallCount == self.scheduler.stallCount {
+        if self.previousStallCount == self.scheduler.processStallCount {
             // A response that arrived in time counts even if it has not been read yet.
             self.scheduler.sockets.poll()
-            self.timedOut(check: check)
+            self.checkTimedOut(check: check)
         } else {
             self.schedule(after: self.timeout)
         }
     }
 
     private func connect(check: UInt64, timeout: Duration) {
-        self.currentCheck = check
+        self.currentCheckID = check
         self.failureReason = nil
-        self.lastTimeout = nil
+        self.lastTimeoutPhase = nil
         self.isTimeoutExtended = false
-        if let attempt = AddressFailover(self.backend, port: self.port, timeout: timeout.nanoseconds) {
+        if let attempt = AddressFailover(self.backend, portOverride: self.port, timeout: timeout.nanoseconds) {
             self.connect(attempt, check: check)
         } else {
             self.failureReason = "host name has no addresses"
-            self.failed(check: check)
+            self.checkFailed(check: check)
         }
     }
 
@@ -210,31 +210,34 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
         let handler = HealthCheckHandler(expecting: self.probe.expectedResponse) { [weak self] status, failureReason in
             guard let self else { return }
-            if self.currentCheck == check { self.failureReason = failureReason }
+            if self.currentCheckID == check { self.failureReason = failureReason }
             if let status {
-                self.perform(self.machine.receivedResponse(currentCheckID: check, status: status, using: &self.random))
+                self.perform(
+                    self.stateMachine.receivedResponse(currentCheckID: check, status: status, using: &self.random)
+                )
             } else {
-                self.failed(check: check)
+                self.checkFailed(check: check)
             }
         }
         let (tls, endpoint, version) = (self.tls, self.backend.endpoint, self.sendProxy)
         let isStream = if case .response = self.probe.expectedResponse { false } else { true }
         let host =
-            isStream || tls == nil ? nil : self.probe.request?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
+            isStream || tls == nil
+            ? nil : self.probe.request?.withUnsafeReadableBytes { BackendSNI.fromRequestHead($0) }
         let (isHTTP2, authority) = (self.isHTTP2 && !isStream, self.probe.isGRPC ? endpoint.hostHeader : nil)
         if tls == nil, !isHTTP2, self.connectRawSocket(attempt, handler, check: check) { return }
         if tls != nil { handler.onHandshakeCompleted = { [weak self] in self?.connected(.channel($0), check: check) } }
         // The last address is timed out by the check's deadline, which accounts for process stalls.
-        let timeout: TimeAmount = attempt.isLast ? .hours(24) : .nanoseconds(Int64(clamping: attempt.timeout))
+        let timeout: TimeAmount = attempt.isLastAddress ? .hours(24) : .nanoseconds(Int64(clamping: attempt.timeout))
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
             .channelInitializer { channel in
-                if self.currentCheck == check { self.pendingConnection = .channel(channel) }
+                if self.currentCheckID == check { self.pendingConnection = .channel(channel) }
                 return channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
                     if tls != nil, let version { try pipeline.addHandler(ProxyHeaderSender(local: version)) }
                     if let tls {
-                        try pipeline.addHandler(try tls.handler(for: endpoint, host: host, isStream: isStream))
+                        try pipeline.addHandler(try tls.makeTLSHandler(for: endpoint, host: host, isStream: isStream))
                     }
                     if isHTTP2 {
                         let allowsHTTP1 = tls?.configured.negotiatesProtocol == true
@@ -251,10 +254,10 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             }
             .connect(to: attempt.address)
             .whenComplete { result in
-                if self.currentCheck == check { self.pendingConnection = nil }
+                if self.currentCheckID == check { self.pendingConnection = nil }
                 switch result {
                 // With TLS a connection counts as established once the handshake is done.
-                case .success(let channel) where tls != nil: self.opened(channel, check: check)
+                case .success(let channel) where tls != nil: self.awaitTLSHandshake(channel, check: check)
                 // Defer HTTP/2 until all handlers have seen `channelActive`.
                 case .success(let channel) where isHTTP2:
                     channel.eventLoop.execute { self.connected(.channel(channel), check: check) }
@@ -267,9 +270,9 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Connects with a raw socket; returns false if a SwiftNIO channel is needed.
     private func connectRawSocket(_ attempt: AddressFailover, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
         // Every address but the last has a separate connect timeout, which needs a channel's timer.
-        guard attempt.isLast else { return false }
+        guard attempt.isLastAddress else { return false }
         let connection = self.scheduler.sockets.connect(to: attempt.address, handler) { result in
-            if self.currentCheck == check { self.pendingConnection = nil }
+            if self.currentCheckID == check { self.pendingConnection = nil }
             switch result {
             case .success(let connection): self.connected(.socket(connection), check: check)
             case .failure(let error): self.connectFailed(error, attempt, check: check)
@@ -285,11 +288,11 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             [weak self] isMatch in
             guard let self else { return }
             if let isMatch {
-                if !isMatch, self.currentCheck == check { self.failureReason = HealthCheckHandler.mismatchReason }
+                if !isMatch, self.currentCheckID == check { self.failureReason = HealthCheckHandler.mismatchReason }
                 self.perform(
-                    self.machine.receivedResponse(currentCheckID: check, isExpected: isMatch, using: &self.random)
+                    self.stateMachine.receivedResponse(currentCheckID: check, isExpected: isMatch, using: &self.random)
                 )
-            } else if self.currentCheck == check {
+            } else if self.currentCheckID == check {
                 self.connectFailed(IOError(errnoCode: ECONNREFUSED, reason: "recv"), attempt, check: check)
             }
         }.whenComplete { result in
@@ -301,12 +304,12 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Keeps a connection whose TLS handshake is pending, or closes it if the check has already ended.
-    private func opened(_ channel: any Channel, check: UInt64) {
-        if self.currentCheck == check { self.connection = .channel(channel) } else { channel.close(promise: nil) }
+    private func awaitTLSHandshake(_ channel: any Channel, check: UInt64) {
+        if self.currentCheckID == check { self.connection = .channel(channel) } else { channel.close(promise: nil) }
     }
 
     private func connected(_ connection: CheckConnection, check: UInt64) {
-        let action = self.machine.connected(currentCheckID: check, using: &self.random)
+        let action = self.stateMachine.connected(currentCheckID: check, using: &self.random)
         if case .none = action {
             // The check ended before its connection was established.
             connection.close()
@@ -320,24 +323,24 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     /// Tries the next address after a connect failure, if there is one and time remains.
     private func connectFailed(_ error: any Error, _ attempt: AddressFailover, check: UInt64) {
-        guard self.currentCheck == check else { return }
-        switch attempt.failed(error) {
+        guard self.currentCheckID == check else { return }
+        switch attempt.recordFailure(error) {
         case .next(let rest):
             self.connection?.close()
             self.connection = nil
-            self.machine.reconnecting(currentCheckID: check)
+            self.stateMachine.reconnecting(currentCheckID: check)
             self.connect(rest, check: check)
         // Do not blame the backend when this node runs out of file descriptors, or every backend would be marked down.
         case .exhausted(let error as IOError)
-        where IOError.exhaustionCodes.contains(error.errnoCode)
+        where IOError.resourceExhaustionCodes.contains(error.errnoCode)
             && (error.errnoCode != EADDRNOTAVAIL || Self.hasSourceAddress(for: attempt.address)):
-            self.perform(self.machine.skipped(currentCheckID: check, using: &self.random))
+            self.perform(self.stateMachine.skipCheck(currentCheckID: check, using: &self.random))
         case .exhausted(ChannelError.connectTimeout):
-            self.timedOut(check: check)
+            self.checkTimedOut(check: check)
         case .exhausted(let error):
             self.failureReason =
                 self.failureReason ?? BackendFailure.connection(LocalResponseReason(connectError: error)).message
-            self.failed(check: check)
+            self.checkFailed(check: check)
         }
     }
 
@@ -353,45 +356,45 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         return address.withSockAddr { Glibc.connect(probe, $0, socklen_t($1)) } == 0
     }
 
-    private func timedOut(check: UInt64) {
-        if self.currentCheck == check, self.connection != nil, !self.isTimeoutExtended,
+    private func checkTimedOut(check: UInt64) {
+        if self.currentCheckID == check, self.connection != nil, !self.isTimeoutExtended,
             let closeIdleConnections = self.closeIdleConnections
         {
             self.isTimeoutExtended = true
             closeIdleConnections { [weak self] wereAny in self?.idleConnectionsClosed(wereAny, check: check) }
             return
         }
-        if self.currentCheck == check { self.lastTimeout = self.connection == nil ? .connect : .response }
-        if self.currentCheck == check, self.connection == nil {
+        if self.currentCheckID == check { self.lastTimeoutPhase = self.connection == nil ? .connect : .response }
+        if self.currentCheckID == check, self.connection == nil {
             self.failureReason = "connect timeout"
             self.backend.reportUnreachable()
         }
-        self.perform(self.machine.timedOut(currentCheckID: check, using: &self.random))
+        self.perform(self.stateMachine.timedOut(currentCheckID: check, using: &self.random))
     }
 
     /// Restarts the timeout if idle connections were closed, since one of them may have blocked the backend.
     private func idleConnectionsClosed(_ wereAny: Bool, check: UInt64) {
-        guard self.currentCheck == check else { return }
+        guard self.currentCheckID == check else { return }
         if wereAny {
             self.schedule(after: self.timeout)
         } else {
-            self.timedOut(check: check)
+            self.checkTimedOut(check: check)
         }
     }
 
     /// Disables keep-alive if two consecutive checks got a response only after idle connections were closed.
-    private func recordBlocking(didRespond: Bool) {
+    private func disableKeepAliveIfBlocking(didRespond: Bool) {
         guard self.closeIdleConnections != nil, didRespond else { return }
         self.consecutiveBlockedChecks = self.isTimeoutExtended ? self.consecutiveBlockedChecks + 1 : 0
         if self.consecutiveBlockedChecks > 1 { self.backend.suspendKeepAlive() }
     }
 
-    private func failed(check: UInt64) {
-        self.perform(self.machine.failed(currentCheckID: check, using: &self.random))
+    private func checkFailed(check: UInt64) {
+        self.perform(self.stateMachine.checkFailed(currentCheckID: check, using: &self.random))
     }
 
     private func closeConnection() {
-        self.currentCheck = nil
+        self.currentCheckID = nil
         self.pendingConnection?.close()
         self.pendingConnection = nil
         self.connection?.close()

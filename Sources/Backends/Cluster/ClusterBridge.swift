@@ -18,13 +18,13 @@ package final class ClusterBridge: @unchecked Sendable {
     /// The refresh interval without traffic.
     ///
     /// Wakeups are most of an idle node's CPU cost.
-    private static let idleInterval = TimeAmount.milliseconds(100)
+    private static let idleRefreshInterval = TimeAmount.milliseconds(100)
     /// The time a cluster member needs to report the load of all its pools, allowing for one lost packet.
     ///
     /// A partial report counts as fresh.
     private static let fullReportInterval = Duration.seconds(2)
     /// The interval between updates of the backends' success rates.
-    private static let reviewInterval = Duration.milliseconds(250)
+    private static let successRateUpdateInterval = Duration.milliseconds(250)
     /// The maximum number of rate limit buckets per report, which fills most of a packet.
     private static let maxReportedBuckets = 64
     /// The maximum number of per-client connection counts reported to members.
@@ -33,12 +33,12 @@ package final class ClusterBridge: @unchecked Sendable {
     private let siblingTable: NIOLockedValueBox<SiblingTable>
     /// The state shared by the acceptors of shared listening sockets.
     package let acceptState: SharedAcceptState
-    private let buckets: TokenBucketTable
-    private let clients: ClientConnectionCounts
+    private let rateLimitBuckets: TokenBucketTable
+    private let clientConnectionCounts: ClientConnectionCounts
     private let logger: Logger
     private var supervisors: [PoolSupervisor] = []
     private var poolIndexByBackend: [BackendKey: Int] = [:]
-    private var poolIndexByKey: [PoolKey: Int] = [:]
+    private var poolIndexByGossipID: [PoolKey: Int] = [:]
     /// The load that this node reports for each pool, in the order of ``supervisors``.
     private var loadTable = PoolLoadTable()
     private var healthCheckedPools: [PoolSupervisor] = []
@@ -49,19 +49,19 @@ package final class ClusterBridge: @unchecked Sendable {
     private var faultyMembers: Set<String> = []
     /// When each member's current reporting cycle began.
     private var fullReportStart: [MemberIdentity: Duration] = [:]
-    private var nextReviewAt = Duration.zero
+    private var nextSuccessRateUpdateAt = Duration.zero
     private var timer: Scheduled<Void>?
 
     package init(
         gossipInterval: Duration,
-        buckets: TokenBucketTable,
-        clients: ClientConnectionCounts = ClientConnectionCounts(),
+        rateLimitBuckets: TokenBucketTable,
+        clientConnectionCounts: ClientConnectionCounts = ClientConnectionCounts(),
         logger: Logger
     ) {
-        self.buckets = buckets
-        self.clients = clients
+        self.rateLimitBuckets = rateLimitBuckets
+        self.clientConnectionCounts = clientConnectionCounts
         self.logger = logger
-        let table = SiblingTable(interval: gossipInterval)
+        let table = SiblingTable(reportInterval: gossipInterval)
         self.acceptState = SharedAcceptState(reportLifetime: table.reportLifetime)
         self.siblingTable = NIOLockedValueBox(table)
     }
@@ -78,8 +78,8 @@ package final class ClusterBridge: @unchecked Sendable {
     private func scheduleRefresh(on eventLoop: any EventLoop, after delay: TimeAmount) {
         let bridge = NIOLoopBound(self, eventLoop: eventLoop)
         self.timer = eventLoop.scheduleTask(in: delay) {
-            let isBusy = bridge.value.refresh()
-            bridge.value.scheduleRefresh(on: eventLoop, after: isBusy ? Self.refreshInterval : Self.idleInterval)
+            let isBusy = bridge.value.refreshTrafficShares()
+            bridge.value.scheduleRefresh(on: eventLoop, after: isBusy ? Self.refreshInterval : Self.idleRefreshInterval)
         }
     }
 
@@ -91,7 +91,7 @@ package final class ClusterBridge: @unchecked Sendable {
 
     /// Sets the pools at startup or after a reload, and applies the current cluster state to them.
     package func setPools(_ patch: ListPatch<PoolSupervisor>) {
-        let (displaced, coming) = (patch.displaced(in: self.supervisors), patch.changes.map(\.element))
+        let (displaced, coming) = (patch.replacedElements(in: self.supervisors), patch.changes.map(\.element))
         let before = Dictionary(displaced.map { ($0.shared.settings.name, $0) }) { first, _ in first }
         patch.apply(to: &self.supervisors)
         self.loadTable.set(patch)
@@ -99,12 +99,12 @@ package final class ClusterBridge: @unchecked Sendable {
             self.healthCheckedPools = self.supervisors.filter { $0.shared.pool.healthCheck != nil }
         }
         for supervisor in displaced {
-            self.poolIndexByKey[ClusterKeys.pool(supervisor.shared.settings.name)] = nil
-            for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = nil }
+            self.poolIndexByGossipID[GossipIdentifiers.pool(supervisor.shared.settings.name)] = nil
+            for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = nil }
         }
         for (pool, supervisor) in patch.changes {
-            self.poolIndexByKey[self.loadTable.pools[pool].key] = pool
-            for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = pool }
+            self.poolIndexByGossipID[self.loadTable.pools[pool].poolGossipID] = pool
+            for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = pool }
         }
         for supervisor in coming {
             let old = before[supervisor.shared.settings.name]
@@ -112,7 +112,7 @@ package final class ClusterBridge: @unchecked Sendable {
             guard old !== supervisor else { continue }
             if !self.liveMembers.isEmpty { supervisor.apply(self.liveMembers) }
             supervisor.setFaultyMembers(self.faultyMembers)
-            if let old { supervisor.receiveReports(to: old) }
+            if let old { supervisor.copyLoadReports(to: old) }
             self.applyOverrides(to: supervisor)
         }
     }
@@ -124,12 +124,12 @@ package final class ClusterBridge: @unchecked Sendable {
         let before = supervisor.backendList
         supervisor.replaceBackends(to: backends) { self.overrides(about: $0, of: supervisor.shared.settings.name) }
         // A pool added by a reload has no gossip identifiers yet; ``setPools(_:)`` registers them.
-        guard let pool = self.poolIndexByKey[ClusterKeys.pool(supervisor.shared.settings.name)],
+        guard let pool = self.poolIndexByGossipID[GossipIdentifiers.pool(supervisor.shared.settings.name)],
             self.supervisors[pool] === supervisor
         else { return }
         let backendList = supervisor.backendList
-        for index in backendList.removedIndices(from: before) { self.poolIndexByBackend[before.keys[index]] = nil }
-        for (key, former) in zip(backendList.keys, backendList.previousIndices) where former == nil {
+        for index in backendList.removedIndices(from: before) { self.poolIndexByBackend[before.gossipIDs[index]] = nil }
+        for (key, former) in zip(backendList.gossipIDs, backendList.previousIndices) where former == nil {
             self.poolIndexByBackend[key] = pool
         }
     }
@@ -146,7 +146,7 @@ package final class ClusterBridge: @unchecked Sendable {
         let liveMembers = view.liveMembers
         if liveMembers != self.liveMembers {
             self.liveMembers = liveMembers
-            self.clients.share(among: max(1, liveMembers.count))
+            self.clientConnectionCounts.share(among: max(1, liveMembers.count))
             for supervisor in self.supervisors { supervisor.apply(liveMembers) }
         }
         self.updateSiblingTable { $0.apply(view, at: $1) }
@@ -190,9 +190,12 @@ package final class ClusterBridge: @unchecked Sendable {
 
     package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
         self.updateSiblingTable { table, _ in table.receive(report.accepted, from: member, at: time) }
-        for use in report.bucketUses { self.charge(use) }
-        self.clients.receive(report.clientCounts.map { ClientConnectionCounts.Report($0) }, from: member.name)
-        var counts: [Int: [WaterFilling.Report.Count]] = [:]
+        for use in report.bucketUses { self.applyRemoteRateLimitUsage(use) }
+        self.clientConnectionCounts.receive(
+            report.clientCounts.map { ClientConnectionCounts.Report($0) },
+            from: member.name
+        )
+        var counts: [Int: [ClusterLoadEstimator.Report.Count]] = [:]
         // Skip zero counts of idle pools: every pool gets a report below, once per `fullReportInterval`.
         for count in report.counts {
             guard let pool = self.poolIndexByBackend[count.key], count.inFlight > 0 || !self.loadTable.isIdle(pool),
@@ -202,7 +205,7 @@ package final class ClusterBridge: @unchecked Sendable {
         }
         var rates: [Int: Double] = [:]
         for rate in report.rates {
-            guard let pool = self.poolIndexByKey[rate.key], rate.milliPerSecond > 0 || !self.loadTable.isIdle(pool)
+            guard let pool = self.poolIndexByGossipID[rate.key], rate.milliPerSecond > 0 || !self.loadTable.isIdle(pool)
             else {
                 continue
             }
@@ -214,16 +217,16 @@ package final class ClusterBridge: @unchecked Sendable {
         let isWhole = time - since >= Self.fullReportInterval
         if isWhole { self.fullReportStart[member] = time }
         for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
-            let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
-            if report.hasLoad { self.loadTable.wake(pool) }
+            let report = ClusterLoadEstimator.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
+            if report.hasLoad { self.loadTable.markActive(pool) }
             self.supervisors[pool].receive(report, from: member.name, at: time)
         }
     }
 
-    private func charge(_ use: LoadReport.BucketUse) {
+    private func applyRemoteRateLimitUsage(_ use: LoadReport.BucketUse) {
         let (nanoseconds, isTooMuch) = use.microseconds.multipliedReportingOverflow(by: 1_000)
         let now = NIODeadline.now().uptimeNanoseconds
-        self.buckets.charge(isTooMuch ? .max : nanoseconds, key: use.key.rawValue, now: now)
+        self.rateLimitBuckets.chargeRemoteUsage(isTooMuch ? .max : nanoseconds, key: use.key.rawValue, now: now)
     }
 
     /// Applies a member's health check results.
@@ -241,16 +244,16 @@ package final class ClusterBridge: @unchecked Sendable {
             )
             if self.supervisors[pool].receive(observation, about: backend, from: member.name) { changed.insert(pool) }
         }
-        for pool in concerned where changed.contains(pool) || self.supervisors[pool].isRampStale {
-            self.supervisors[pool].updateSoon(isUrgent: true)
+        for pool in concerned where changed.contains(pool) || self.supervisors[pool].hasSlowStartChanged {
+            self.supervisors[pool].scheduleSnapshotUpdate(isUrgent: true)
         }
     }
 
     /// Discards the state of a member that died, left or restarted.
     package func forget(_ member: MemberIdentity) {
         self.fullReportStart[member] = nil
-        self.clients.forget(member.name)
-        for supervisor in self.supervisors { supervisor.forget(member.name) }
+        self.clientConnectionCounts.removeNodeCounts(member.name)
+        for supervisor in self.supervisors { supervisor.removeMemberReports(member.name) }
     }
 
     // MARK: Reports to members
@@ -260,24 +263,26 @@ package final class ClusterBridge: @unchecked Sendable {
             connections: self.acceptState.openConnectionCount,
             accepted: self.acceptState.reportedAcceptCount
         )
-        self.updateSiblingTable { table, _ in table.report(load.accepted, at: time) }
+        self.updateSiblingTable { table, _ in table.recordLocalAcceptCount(load.accepted, at: time) }
         self.loadTable.sample(self.supervisors, at: time)
         (load.counts, load.rates) = (self.loadTable.counts, self.loadTable.rates)
         for count in load.counts { load.inFlight &+= count.inFlight }
         let now = NIODeadline.now().uptimeNanoseconds
-        for (key, nanoseconds) in self.buckets.takeUnreported(atMost: Self.maxReportedBuckets, now: now) {
+        for (key, nanoseconds) in self.rateLimitBuckets.takeUnreportedUsage(atMost: Self.maxReportedBuckets, now: now) {
             load.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: nanoseconds / 1_000))
         }
-        load.clientCounts = self.clients.reports(atMost: Self.maxReportedClients).map { LoadReport.ClientCount($0) }
+        load.clientCounts = self.clientConnectionCounts.reports(atMost: Self.maxReportedClients).map {
+            LoadReport.ClientCount($0)
+        }
         return load
     }
 
     package func healthReports(at time: Duration) -> [HealthReport] {
         self.healthCheckedPools.flatMap { supervisor in
             supervisor.backends.compactMap { backend in
-                guard let observation = backend.verdict?.localObservation(now: time) else { return nil }
+                guard let observation = backend.healthState?.localObservation(now: time) else { return nil }
                 return HealthReport(
-                    key: backend.shared.key,
+                    key: backend.shared.gossipID,
                     isUp: observation.isUp,
                     streak: UInt16(clamping: observation.streak),
                     ageMilliseconds: UInt32(clamping: observation.age.nanoseconds / 1_000_000),
@@ -291,7 +296,7 @@ package final class ClusterBridge: @unchecked Sendable {
         let now = PoolSupervisor.now
         let part = self.siblingTable.withLockedValue { table in
             change(&table, now)
-            return table.role(at: now)
+            return table.acceptRole(at: now)
         }
         self.acceptState.publish(part, at: NIODeadline.now().uptimeNanoseconds)
     }
@@ -300,7 +305,7 @@ package final class ClusterBridge: @unchecked Sendable {
     private func detectFaultyMembers() {
         var members = FaultyMemberDetector()
         for supervisor in self.healthCheckedPools {
-            for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.countReports(verdict) }
+            for case let verdict? in supervisor.backends.lazy.map(\.healthState) { members.countReports(verdict) }
         }
         let faultyMembers = members.faultyMembers
         guard faultyMembers != self.faultyMembers else { return }
@@ -315,7 +320,7 @@ package final class ClusterBridge: @unchecked Sendable {
     }
 
     /// Updates the traffic shares and returns whether any pool has load.
-    private func refresh() -> Bool {
+    private func refreshTrafficShares() -> Bool {
         let now = PoolSupervisor.now
         var isBusy = false
         let active = self.supervisors.indices.filter { !self.loadTable.isIdle($0) }.map { self.supervisors[$0] }
@@ -323,8 +328,8 @@ package final class ClusterBridge: @unchecked Sendable {
         if self.liveMembers.count > 1 {
             for supervisor in active { isBusy = supervisor.refreshTrafficShares(at: now) || isBusy }
         }
-        if now >= self.nextReviewAt {
-            self.nextReviewAt = max(self.nextReviewAt + Self.reviewInterval, now)
+        if now >= self.nextSuccessRateUpdateAt {
+            self.nextSuccessRateUpdateAt = max(self.nextSuccessRateUpdateAt + Self.successRateUpdateInterval, now)
             for supervisor in active { supervisor.updateSuccessRates() }
             // Without other members, skip the scan of every backend's health reports.
             if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.detectFaultyMembers() }

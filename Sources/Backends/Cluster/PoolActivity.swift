@@ -13,7 +13,7 @@ package final class PoolActivity: Sendable {
     var isIdle: Bool { self.idle.load(ordering: .relaxed) }
 
     /// Marks the pool as active after traffic or a change; thread-safe.
-    package func wake() {
+    package func markActive() {
         // Avoid writing the shared flag while the pool is busy.
         if self.isIdle { self.idle.store(false, ordering: .relaxed) }
     }
@@ -28,12 +28,12 @@ struct PoolLoadSampler {
     /// The sampling interval of an idle pool.
     ///
     /// Sampling also catches traffic that began just as the pool became idle.
-    static let idleInterval = Duration.seconds(2)
+    static let idleSampleInterval = Duration.seconds(2)
     /// The sampling interval of a dormant pool, after its first idle sample.
-    static let dormantInterval = Duration.seconds(20)
+    static let dormantSampleInterval = Duration.seconds(20)
 
     let activity: PoolActivity
-    let key: PoolKey
+    let poolGossipID: PoolKey
     private(set) var counts: [LoadReport.BackendCount] = []
     private(set) var rate: LoadReport.PoolRate?
     /// When traffic stopped; nil before the first sample and once the pool is marked idle.
@@ -43,13 +43,13 @@ struct PoolLoadSampler {
 
     init(_ supervisor: PoolSupervisor) {
         self.activity = supervisor.shared.activity
-        self.key = ClusterKeys.pool(supervisor.shared.settings.name)
+        self.poolGossipID = GossipIdentifiers.pool(supervisor.shared.settings.name)
     }
 
     /// Marks the pool as active because another member has traffic for it.
-    mutating func wake() {
+    mutating func markActive() {
         self.idleSince = nil
-        self.activity.wake()
+        self.activity.markActive()
     }
 
     /// Samples the pool's in-flight counts and arrival rate.
@@ -59,18 +59,21 @@ struct PoolLoadSampler {
             _ = supervisor.refreshTrafficShares(at: time)
             supervisor.updateSuccessRates()
         }
-        let (report, keys) = (supervisor.publishLoad(at: time), supervisor.backendList.keys)
+        let (report, keys) = (supervisor.publishLoad(at: time), supervisor.backendList.gossipIDs)
         self.counts = report.counts.map { .init(key: keys[$0.backend], inFlight: UInt32(clamping: $0.inFlight)) }
         self.rate = report.arrivalRate.map { rate in
-            .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
+            .init(
+                key: self.poolGossipID,
+                milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded()))
+            )
         }
-        let interval = wasIdle && supervisor.isDormant ? Self.dormantInterval : Self.idleInterval
+        let interval = wasIdle && supervisor.isDormant ? Self.dormantSampleInterval : Self.idleSampleInterval
         // Offset the time by the pool's hash, so that the pools are not all sampled in one event loop iteration.
-        self.nextSampleAt = time + interval - .milliseconds(self.key.rawValue % 500)
+        self.nextSampleAt = time + interval - .milliseconds(self.poolGossipID.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
             || supervisor.hasRemoteLoad
         {
-            self.wake()
+            self.markActive()
         } else if !wasIdle {
             let since = self.idleSince ?? time
             self.idleSince = time - since < Self.idleTimeout ? since : nil
@@ -95,7 +98,7 @@ struct PoolLoadTable {
     /// Updates the list of pools, preserving the state of those that remain.
     mutating func set(_ patch: ListPatch<PoolSupervisor>) {
         guard !patch.changes.isEmpty || patch.count != self.pools.count else { return }
-        let displaced = patch.displaced(in: self.pools)
+        let displaced = patch.replacedElements(in: self.pools)
         let known = Dictionary(displaced.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
         patch.map { known[ObjectIdentifier($0.shared.activity)] ?? PoolLoadSampler($0) }.apply(to: &self.pools)
         self.poolOffsets = nil
@@ -103,14 +106,16 @@ struct PoolLoadTable {
 
     func isIdle(_ pool: Int) -> Bool { self.pools[pool].activity.isIdle }
 
-    func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isIdle(pool) || time >= self.pools[pool].nextSampleAt }
+    func isSampleDue(_ pool: Int, at time: Duration) -> Bool {
+        !self.isIdle(pool) || time >= self.pools[pool].nextSampleAt
+    }
 
     /// Marks a pool as active because another member has traffic for it.
-    mutating func wake(_ pool: Int) { self.pools[pool].wake() }
+    mutating func markActive(_ pool: Int) { self.pools[pool].markActive() }
 
     /// Samples the pools that are due and updates `counts` and `rates`.
     mutating func sample(_ supervisors: [PoolSupervisor], at time: Duration) {
-        for index in self.pools.indices where self.isDue(index, at: time) {
+        for index in self.pools.indices where self.isSampleDue(index, at: time) {
             let before = (self.pools[index].counts.count, self.pools[index].rate == nil)
             self.pools[index].sample(supervisors[index], at: time)
             let (counts, rate) = (self.pools[index].counts, self.pools[index].rate)

@@ -27,10 +27,10 @@ package final class SharedAcceptState: Sendable {
         var standbyUntil: UInt64 = 0
     }
 
-    private let published = NIOLockedValueBox(PublishedRole())
+    private let publishedRole = NIOLockedValueBox(PublishedRole())
     private let reportLifetime: UInt64
     private let sharedSocketCount = Atomic(0)
-    private let acceptedCount = Atomic<UInt32>(0)
+    private let acceptedConnectionCount = Atomic<UInt32>(0)
     private let openCount = Atomic<UInt32>(0)
 
     /// `reportLifetime` is how long a published role is valid.
@@ -42,7 +42,7 @@ package final class SharedAcceptState: Sendable {
 
     /// Whether to accept connections at `now`, in monotonic nanoseconds.
     package func shouldAccept(at now: UInt64) -> Bool {
-        self.published.withLockedValue { published in
+        self.publishedRole.withLockedValue { published in
             published.role != .standby && now >= published.standbyUntil && !self.isStale(published, at: now)
         }
     }
@@ -51,7 +51,7 @@ package final class SharedAcceptState: Sendable {
     ///
     /// Must be called periodically.
     func publish(_ role: Role, at now: UInt64) {
-        self.published.withLockedValue { published in
+        self.publishedRole.withLockedValue { published in
             if self.isStale(published, at: now) { published.standbyUntil = now + Self.resumeDelay }
             published.role = role
             published.at = max(published.at, now)
@@ -72,7 +72,7 @@ package final class SharedAcceptState: Sendable {
     package func socketClosed() { self.sharedSocketCount.wrappingSubtract(1, ordering: .relaxed) }
 
     package func connectionOpened() {
-        self.acceptedCount.wrappingAdd(1, ordering: .relaxed)
+        self.acceptedConnectionCount.wrappingAdd(1, ordering: .relaxed)
         self.openCount.wrappingAdd(1, ordering: .relaxed)
     }
 
@@ -85,7 +85,7 @@ package final class SharedAcceptState: Sendable {
     /// It is the count plus one and skips 0 when it wraps, since 0 means that the node accepts from no shared socket.
     var reportedAcceptCount: UInt32 {
         guard self.sharedSocketCount.load(ordering: .relaxed) > 0 else { return 0 }
-        let count = self.acceptedCount.load(ordering: .relaxed) &+ 1
+        let count = self.acceptedConnectionCount.load(ordering: .relaxed) &+ 1
         return count == 0 ? 1 : count
     }
 }

@@ -28,17 +28,17 @@ package struct SiblingTable: Sendable {
     /// The assumed interval between reports.
     ///
     /// It has a lower bound, since a busy process can be silent for longer than a very short gossip interval.
-    private let interval: Duration
+    private let reportInterval: Duration
     private var local: Entry?
     private var siblingsByName: [String: Entry] = [:]
 
     /// Creates an empty table for instances that report every `interval`.
-    init(interval: Duration) {
-        self.interval = max(interval, .milliseconds(100))
+    init(reportInterval: Duration) {
+        self.reportInterval = max(reportInterval, .milliseconds(100))
     }
 
     /// How long after its last report an instance is assumed to be accepting.
-    var reportLifetime: Duration { self.interval * Self.acceptTimeoutIntervals }
+    var reportLifetime: Duration { self.reportInterval * Self.acceptTimeoutIntervals }
 
     // MARK: Reports
 
@@ -77,7 +77,7 @@ package struct SiblingTable: Sendable {
     }
 
     /// Records the count of accepted connections that this node reports.
-    mutating func report(_ accepted: UInt32, at time: Duration) {
+    mutating func recordLocalAcceptCount(_ accepted: UInt32, at time: Duration) {
         self.local?.receive(accepted, at: time)
     }
 
@@ -86,7 +86,7 @@ package struct SiblingTable: Sendable {
     /// Whether this node accepts connections from shared sockets.
     ///
     /// Ready instances accept. The others stand by as long as there is a ready one.
-    func role(at time: Duration) -> SharedAcceptState.Role {
+    func acceptRole(at time: Duration) -> SharedAcceptState.Role {
         guard let local = self.local, local.isAccepting else { return .alone }
         let fresh = self.siblingsByName.values.filter {
             $0.isAccepting && time - $0.lastReportAt <= self.reportLifetime
@@ -110,7 +110,7 @@ package struct SiblingTable: Sendable {
     }
 
     private func isStale(_ entry: Entry, at time: Duration) -> Bool {
-        time - entry.lastReportAt > self.interval * Self.readinessTimeoutIntervals
+        time - entry.lastReportAt > self.reportInterval * Self.readinessTimeoutIntervals
     }
 }
 

@@ -28,7 +28,7 @@ package enum BackendFailure: Equatable, Sendable {
     }
 
     /// The ejection cause that this failure counts toward.
-    var cause: PassiveEjection.Cause {
+    var ejectionCause: PassiveEjection.Cause {
         guard case .connection(let reason) = self else { return .responses }
         return switch reason {
         case .connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete: .connections
@@ -50,25 +50,25 @@ package enum BackendFailure: Equatable, Sendable {
 /// Defines which failures in live traffic count toward ejecting a pool's backends.
 package struct PassiveHealthRules: Sendable {
     /// The number of consecutive failures at which the control plane is notified.
-    package let threshold: Int
-    private let statuses: [ClosedRange<Int>]
+    package let consecutiveFailureThreshold: Int
+    private let failureStatuses: [ClosedRange<Int>]
     /// The window in which failures that a request can provoke count only once per client and path.
-    package let window: Duration
+    package let deduplicationWindow: Duration
 
     init(_ health: PassiveHealth) {
-        self.threshold = health.consecutiveFailures
-        self.statuses = health.statuses
-        self.window = health.window
+        self.consecutiveFailureThreshold = health.consecutiveFailures
+        self.failureStatuses = health.statuses
+        self.deduplicationWindow = health.window
     }
 
     /// Whether a failure counts.
     ///
     /// An invalid response counts as 502, the status that the client receives.
-    package func counts(_ failure: BackendFailure) -> Bool {
+    package func countsTowardEjection(_ failure: BackendFailure) -> Bool {
         switch failure {
         case .connection, .timeout: true
-        case .invalid: self.statuses.contains { $0.contains(502) }
-        case .status(let status): self.statuses.contains { $0.contains(status) }
+        case .invalid: self.failureStatuses.contains { $0.contains(502) }
+        case .status(let status): self.failureStatuses.contains { $0.contains(status) }
         }
     }
 }

@@ -25,7 +25,7 @@ package struct AddressFailover {
     package let deadline: UInt64
     private let backend: SharedBackend
     /// A port to use instead of the backend's, if any.
-    private let port: Int?
+    private let portOverride: Int?
     /// The addresses not yet tried.
     private let remaining: ArraySlice<SocketAddress>
     /// The error of the first failed address.
@@ -35,17 +35,17 @@ package struct AddressFailover {
     ///
     /// - Parameters:
     ///   - backend: The backend to connect to.
-    ///   - port: A port to use instead of the backend's, if any.
+    ///   - portOverride: A port to use instead of the backend's, if any.
     ///   - timeout: The total for all addresses, in nanoseconds.
     ///   - now: The monotonic time in nanoseconds.
     package init?(
         _ backend: SharedBackend,
-        port: Int? = nil,
+        portOverride: Int? = nil,
         timeout: UInt64,
         now: UInt64 = NIODeadline.now().uptimeNanoseconds
     ) {
         let addresses = backend.addresses.prefix(Self.maxAddresses)
-        self.init(backend, port, addresses, deadline: now &+ timeout, now: now, firstError: nil)
+        self.init(backend, portOverride, addresses, deadline: now &+ timeout, now: now, firstError: nil)
     }
 
     private init?(
@@ -61,7 +61,7 @@ package struct AddressFailover {
         self.address = address
         self.timeout = (deadline - now) / UInt64(addresses.count)
         self.backend = backend
-        self.port = port
+        self.portOverride = port
         self.remaining = addresses.dropFirst()
         self.deadline = deadline
         self.firstError = firstError
@@ -69,20 +69,20 @@ package struct AddressFailover {
     }
 
     /// Whether no other address is left.
-    var isLast: Bool { self.remaining.isEmpty }
+    var isLastAddress: Bool { self.remaining.isEmpty }
 
     /// Records a connect failure and returns the next step.
-    package func failed(_ error: any Error, now: UInt64 = NIODeadline.now().uptimeNanoseconds) -> Step {
+    package func recordFailure(_ error: any Error, now: UInt64 = NIODeadline.now().uptimeNanoseconds) -> Step {
         let code = (error as? IOError)?.errnoCode
         // If this host is out of resources, such as file descriptors, the backend's address is not at fault.
-        if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .exhausted(error) }
+        if let code, code != EADDRNOTAVAIL, IOError.resourceExhaustionCodes.contains(code) { return .exhausted(error) }
         // A failure on an overridden port says nothing about the backend's own port, so do not record it.
-        if self.port == nil { self.backend.recordConnectFailure(at: self.address) }
+        if self.portOverride == nil { self.backend.recordConnectFailure(at: self.address) }
         // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
         let firstError = self.firstError ?? (code == EADDRNOTAVAIL ? nil : error)
         let rest = AddressFailover(
             self.backend,
-            self.port,
+            self.portOverride,
             self.remaining,
             deadline: self.deadline,
             now: now,

@@ -6,7 +6,7 @@ import NIOCore
 /// an address that works, although the name's first one may refuse: Debian's `localhost` is `::1` and then `127.0.0.1`.
 struct BackendAddresses {
     /// The addresses in order of preference; empty while the host name does not resolve.
-    private(set) var inOrder: [SocketAddress]
+    private(set) var addressesByPreference: [SocketAddress]
     /// The addresses that have failed, most recent last.
     private var failedAddresses: [SocketAddress] = []
     /// Addresses to which connections may have been opened.
@@ -14,15 +14,16 @@ struct BackendAddresses {
 
     /// Takes the addresses in resolver order.
     init(_ addresses: [SocketAddress]) {
-        self.inOrder = Self.unique(addresses)
+        self.addressesByPreference = Self.unique(addresses)
     }
 
     /// Replaces the addresses.
     ///
     /// - Returns: Whether an address in use was removed.
-    mutating func change(to addresses: [SocketAddress]) -> Bool {
+    mutating func replaceAddresses(to addresses: [SocketAddress]) -> Bool {
         self.failedAddresses.removeAll { !addresses.contains($0) }
-        self.inOrder = Self.unique(addresses).filter { !self.failedAddresses.contains($0) } + self.failedAddresses
+        self.addressesByPreference =
+            Self.unique(addresses).filter { !self.failedAddresses.contains($0) } + self.failedAddresses
         let before = self.usedAddresses.count
         self.usedAddresses.removeAll { !addresses.contains($0) }
         return self.usedAddresses.count < before
@@ -37,8 +38,9 @@ struct BackendAddresses {
 
     /// Moves an address to the end after a connect failure.
     mutating func recordFailure(_ address: SocketAddress) {
-        guard self.inOrder.count > 1, let index = self.inOrder.firstIndex(of: address) else { return }
-        self.inOrder.append(self.inOrder.remove(at: index))
+        guard self.addressesByPreference.count > 1, let index = self.addressesByPreference.firstIndex(of: address)
+        else { return }
+        self.addressesByPreference.append(self.addressesByPreference.remove(at: index))
         self.failedAddresses.removeAll { $0 == address }
         self.failedAddresses.append(address)
     }

@@ -6,14 +6,14 @@ import Gossip
 /// Load balancing, health checks and cluster counts refer to a backend by its index in this list.
 package final class PoolBackendList: Sendable {
     /// Lists up to this size are searched linearly, which saves the memory of a dictionary.
-    private static let maxLinearSearch = 8
+    private static let maxBackendsForLinearSearch = 8
 
     /// The backends from the configuration or from service discovery.
     package let configured: [Pool.Backend]
     /// The shared state of each backend.
     package let backends: [SharedBackend]
     /// The hash that identifies each backend in gossip.
-    let keys: [BackendKey]
+    let gossipIDs: [BackendKey]
     /// Increases by one with each new list of the pool.
     package let generation: Int
     /// Each backend's index in the previous list, or nil if it is new.
@@ -23,11 +23,11 @@ package final class PoolBackendList: Sendable {
     /// Whether backends may be missing: the list is empty or a host name does not resolve.
     package let isIncomplete: Bool
     /// Maps sticky cookies to backends; nil without sticky sessions.
-    package let sticky: StickyTable?
+    package let stickyTable: StickyTable?
     /// Whether load balancing uses cluster-wide counts (``PoolCoordinator``).
-    package let isCoordinated: Bool
+    package let usesClusterWideLoad: Bool
     /// Whether the pool or any backend has a `max_connections`, so that a request may have to wait.
-    package let hasLimits: Bool
+    package let hasConnectionLimits: Bool
     /// Whether passive health checks may eject a backend.
     let canEject: Bool
     /// The failures to report to the control plane, which ejects or checks the backend; nil if it can do neither.
@@ -53,10 +53,10 @@ package final class PoolBackendList: Sendable {
         connectFailures: @escaping ConnectFailureHandler
     ) {
         self.configured = configured
-        let hasLimits = configured.contains { $0.maxConnections != nil }
+        let hasConnectionLimits = configured.contains { $0.maxConnections != nil }
         let isByLoad = pool.algorithm == .leastConnections || pool.algorithm == .random
-        self.isCoordinated = isClustered && (isByLoad || hasLimits)
-        self.hasLimits = hasLimits || pool.maxConnections != nil
+        self.usesClusterWideLoad = isClustered && (isByLoad || hasConnectionLimits)
+        self.hasConnectionLimits = hasConnectionLimits || pool.maxConnections != nil
         // A pool's only backend is never ejected.
         let canEject = configured.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
         self.canEject = canEject
@@ -73,20 +73,21 @@ package final class PoolBackendList: Sendable {
             return left[backend.name]?.first { $0.endpoint == backend.address }
                 ?? SharedBackend(backend, pool: pool.name, onConnectFailure: connectFailures)
         }
-        let keys = self.backends.map(\.key)
-        self.keys = keys
+        let keys = self.backends.map(\.gossipID)
+        self.gossipIDs = keys
         self.indices =
-            keys.count <= Self.maxLinearSearch ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
+            keys.count <= Self.maxBackendsForLinearSearch
+            ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
         self.isIncomplete = configured.isEmpty || configured.contains(where: \.isUnresolved)
-        self.sticky = stickyKeys.flatMap { ring in
+        self.stickyTable = stickyKeys.flatMap { ring in
             pool.sticky.map {
                 StickyTable(
                     $0,
                     pool: pool.name,
                     backendIndexByTag: configured,
-                    ring: ring,
+                    keyRing: ring,
                     isClustered: isClustered,
-                    previous: previous?.sticky
+                    previous: previous?.stickyTable
                 )
             }
         }
@@ -104,11 +105,13 @@ package final class PoolBackendList: Sendable {
 
     /// The index of a backend; nil when it is not in the list.
     func index(of backend: SharedBackend) -> Int? {
-        self.index(of: backend.key).flatMap { self.backends[$0] === backend ? $0 : nil }
+        self.index(of: backend.gossipID).flatMap { self.backends[$0] === backend ? $0 : nil }
     }
 
     /// Returns the index of the backend with this gossip key, if any.
-    func index(of key: BackendKey) -> Int? { self.indices.isEmpty ? self.keys.firstIndex(of: key) : self.indices[key] }
+    func index(of key: BackendKey) -> Int? {
+        self.indices.isEmpty ? self.gossipIDs.firstIndex(of: key) : self.indices[key]
+    }
 }
 
 extension Pool.Backend {

@@ -9,7 +9,7 @@ package final class PoolOutage: Sendable {
     /// The time allowed for a backend restart.
     ///
     /// Requests that arrive later in an outage do not wait.
-    private static let restartTime: UInt64 = 10_000_000_000
+    private static let backendRestartGracePeriod: UInt64 = 10_000_000_000
 
     /// When the outage began, or 0 if there is none.
     private let startedAt = Atomic<UInt64>(0)
@@ -29,7 +29,9 @@ package final class PoolOutage: Sendable {
     }
 
     /// Whether the outage is recent enough to be a backend restart.
-    package func isRecent(now: UInt64) -> Bool { now < self.startedAt.load(ordering: .relaxed) &+ Self.restartTime }
+    package func isRecent(now: UInt64) -> Bool {
+        now < self.startedAt.load(ordering: .relaxed) &+ Self.backendRestartGracePeriod
+    }
 
     /// Counts a waiting request; returns false if that would exceed `limit`.
     package func addWaiter(limit: Int) -> Bool {

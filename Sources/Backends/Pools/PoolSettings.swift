@@ -14,7 +14,7 @@ package struct PoolSettings: Sendable {
     /// The load balancing algorithm.
     package let algorithm: Pool.Algorithm
     /// The source of the hash key, or ``HashKeySource/none`` if the algorithm does not hash.
-    package let hashKey: HashKeySource
+    package let hashKeySource: HashKeySource
     /// The maximum number of idle connections per backend and event loop.
     package let maxIdleConnections: Int
     package let connectTimeout: UInt64
@@ -37,7 +37,7 @@ package struct PoolSettings: Sendable {
     /// The maximum number of concurrent streams per HTTP/2 connection.
     package let concurrentStreams: Int
     /// Whether the backend request is aborted when the client half-closes its connection.
-    package let abortsOnClose: Bool
+    package let abortsOnClientHalfClose: Bool
     /// Whether request bodies are buffered before a backend gets the request.
     package let buffersRequests: Bool
     /// The version of the PROXY header that connections begin with; nil for none.
@@ -45,7 +45,7 @@ package struct PoolSettings: Sendable {
     /// Whether each request's host is sent to the backend as the TLS server name.
     package let usesHostAsSNI: Bool
     /// Whether a connection is reused only for the same client (PROXY protocol) or host (SNI).
-    package let partitionsConnections: Bool
+    package let restrictsConnectionReuse: Bool
     /// The retry policy, or nil for the default.
     package let retryPolicy: RetryPolicy?
     /// The percentage of requests that may be sent to a second backend, or nil for no limit.
@@ -55,7 +55,7 @@ package struct PoolSettings: Sendable {
         self.name = pool.name
         self.loopToken = PinnedString(pool.name)
         self.algorithm = pool.algorithm
-        self.hashKey =
+        self.hashKeySource =
             switch pool.algorithm {
             case .roundRobin, .leastConnections, .random: .none
             case .ipHash: .clientAddress
@@ -73,11 +73,11 @@ package struct PoolSettings: Sendable {
         self.isHTTP2 = pool.isHTTP2
         self.negotiatesProtocol = pool.tls?.negotiatesProtocol == true
         self.concurrentStreams = pool.concurrentStreams
-        self.abortsOnClose = pool.abortsOnClose
+        self.abortsOnClientHalfClose = pool.abortsOnClose
         self.buffersRequests = pool.buffersRequests
         self.sendProxy = pool.sendProxy.map { ProxyProtocolHeader.Version($0) }
         self.usesHostAsSNI = pool.tls?.usesRequestHostForSNI == true
-        self.partitionsConnections = self.sendProxy != nil || self.usesHostAsSNI
+        self.restrictsConnectionReuse = self.sendProxy != nil || self.usesHostAsSNI
         self.retryPolicy = pool.retries.map { RetryPolicy($0) }
         self.retryBudgetPercent = (pool.retries ?? .defaults).budget
     }

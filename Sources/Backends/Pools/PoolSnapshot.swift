@@ -15,19 +15,22 @@ package struct PoolSnapshot: Sendable {
     /// Draining and ejection do not count as down.
     let isDown: [Bool]
     /// Whether connections to each backend are pooled, for new requests or for its remaining sticky sessions.
-    package let keepsConnections: [Bool]
+    package let keepsIdleConnections: [Bool]
     /// Whether an operator is draining each backend.
     package let isDrained: [Bool]
     /// Whether each backend's TCP streams must be closed.
-    package let endsStreams: [Bool]
+    package let shouldCloseTCPStreams: [Bool]
 
     /// Whether every backend is in service, so no in-flight request needs to fail over and no TCP stream needs closing.
-    package var isSteady: Bool {
-        !self.keepsConnections.contains(false) && !self.isDown.contains(true) && !self.endsStreams.contains(true)
+    package var areAllBackendsInService: Bool {
+        !self.keepsIdleConnections.contains(false) && !self.isDown.contains(true)
+            && !self.shouldCloseTCPStreams.contains(true)
     }
 
     /// Whether a backend could become usable without operator action, because it is unusable but not drained.
-    package var mayRecover: Bool { self.isUsable.isEmpty || zip(self.isUsable, self.isDrained).contains { !$0 && !$1 } }
+    package var hasRecoverableBackend: Bool {
+        self.isUsable.isEmpty || zip(self.isUsable, self.isDrained).contains { !$0 && !$1 }
+    }
 
     /// Whether in-flight requests should abandon a backend because it is down and another is usable.
     package func shouldFailOver(_ index: Int) -> Bool {
@@ -37,8 +40,8 @@ package struct PoolSnapshot: Sendable {
     /// Whether a UDP session must leave a backend that accepts no new traffic while others do.
     ///
     /// That applies if the backend is down, past its drain deadline or has not responded for a while (`isSilent`).
-    package func endsSession(at index: Int, isSilent: Bool) -> Bool {
-        guard !self.acceptsNewTraffic[index], isSilent || self.isDown[index] || self.endsStreams[index] else {
+    package func shouldEndUDPSession(at index: Int, isSilent: Bool) -> Bool {
+        guard !self.acceptsNewTraffic[index], isSilent || self.isDown[index] || self.shouldCloseTCPStreams[index] else {
             return false
         }
         return self.acceptsNewTraffic.contains(true)

@@ -30,7 +30,7 @@ extension PoolSupervisor {
         let now = self.now()
         let backendList = self.shared.replaceBackends(to: backends, leaving: self.removedBackends.map(\.shared))
         let gone = backendList.removedIndices(from: before)
-        self.trackRemoved(gone, of: before, present: backendList, now: now)
+        self.trackRemovedBackends(gone, of: before, present: backendList, now: now)
         // Backends discovered before startup do not count as newly added.
         self.setBackendList(backendList, gone: gone, joinedAt: self.isRunning ? now : nil)
         _ = self.storeOverrides(overrides(backendList))
@@ -40,11 +40,11 @@ extension PoolSupervisor {
             if backend.setAddresses(of: backends[index]) { self.loopCallbacks.addressesChanged(backend) }
         }
         let new = backendList.previousIndices.indices.filter { backendList.previousIndices[$0] == nil }
-        self.assignChecks(of: new)
+        self.assignHealthChecks(of: new)
         self.update()
-        self.updateLimitShare()
+        self.updateConnectionLimitShare()
         // With no backend up, check at once instead of spreading the first checks over a second.
-        if !self.isAnyUp {
+        if !self.isAnyBackendUp {
             for index in new { self.backends[index].checker?.checkNow() }
         }
     }
@@ -52,7 +52,12 @@ extension PoolSupervisor {
     // MARK: Removed backends
 
     /// Tracks newly removed backends, and forgets those that are idle or were added again.
-    private func trackRemoved(_ gone: [Int], of before: PoolBackendList, present: PoolBackendList, now: Duration) {
+    private func trackRemovedBackends(
+        _ gone: [Int],
+        of before: PoolBackendList,
+        present: PoolBackendList,
+        now: Duration
+    ) {
         self.removedBackends.removeAll { leaving in
             present.index(of: leaving.shared) != nil
                 || leaving.shared.load.inFlight == 0 && now - leaving.removedAt >= Self.propagationDelay

@@ -6,27 +6,27 @@ import Logging
 /// Active health checks: assigns backends to this node and combines the results of all members.
 extension PoolSupervisor {
     /// Recomputes which backends this node checks, and starts or stops checkers accordingly.
-    func assignChecks() {
+    func assignHealthChecks() {
         guard self.isRunning, self.shared.pool.healthCheck != nil else { return }
-        if self.assignChecks(of: self.backends.indices) { self.update() } else { self.scheduleNextEvent() }
+        if self.assignHealthChecks(of: self.backends.indices) { self.update() } else { self.scheduleNextEvent() }
     }
 
     /// Recomputes whether this node health-checks the given backends, and returns whether any health state changed.
     @discardableResult
-    func assignChecks(of backends: some Collection<Int>) -> Bool {
+    func assignHealthChecks(of backends: some Collection<Int>) -> Bool {
         guard self.isRunning, self.shared.pool.healthCheck != nil, !backends.isEmpty else { return false }
-        let assignment = CheckerAssignment(members: self.checkingMembers)
+        let assignment = CheckerAssignment(members: self.healthCheckingMembers)
         var isChanged = false
         for index in backends {
-            let key = self.backendList.keys[index].rawValue
+            let key = self.backendList.gossipIDs[index].rawValue
             let checkers = assignment.checkers(of: key, count: CheckerAssignment.candidateCount)
-            let isNew = self.updateVerdict(index) {
+            let isNew = self.updateHealthState(index) {
                 $0.setCandidates(to: checkers, without: self.faultyMembers, now: $1)
             }
             if isNew { isChanged = true }
             // After a reload, the health state may say that checks are running although this supervisor has no checker
             // yet.
-            if self.backends[index].verdict?.isChecking == true { self.beginChecks(of: index) }
+            if self.backends[index].healthState?.isCheckingLocally == true { self.beginChecks(of: index) }
         }
         return isChanged
     }
@@ -34,13 +34,13 @@ extension PoolSupervisor {
     /// Applies an event to a backend's health verdict.
     ///
     /// Returns true if it changed; the caller must then call ``update()``.
-    func updateVerdict(
+    func updateHealthState(
         _ backend: Int,
         reason: String = "reported by other members",
         _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
     ) -> Bool {
         let now = self.now()
-        guard let change = self.backends[backend].updateVerdict(now: now, event) else { return false }
+        guard let change = self.backends[backend].updateHealthState(now: now, event) else { return false }
         self.perform(change.checkAction, backend: backend)
         switch change.transition {
         case .unchanged: return false
@@ -72,18 +72,18 @@ extension PoolSupervisor {
     }
 
     /// Makes this node health-check every backend itself while the pool has no healthy backend.
-    func updateCheckDemand(isUp: Bool) {
-        for index in self.backends.indices where self.backends[index].verdict?.isPoolDown == isUp {
-            _ = self.updateVerdict(index) { $0.setPoolDown(!isUp, now: $1) }
+    func checkAllBackendsIfNoneUp(isUp: Bool) {
+        for index in self.backends.indices where self.backends[index].healthState?.isPoolDown == isUp {
+            _ = self.updateHealthState(index) { $0.setPoolDown(!isUp, now: $1) }
         }
     }
 
     /// Fires the due timers of the backends' health states, and returns whether any state changed.
-    func tickVerdicts(now: Duration) -> Bool {
+    func fireHealthStateTimers(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
-            guard let next = self.backends[index].verdict?.nextTickAt, next <= now else { continue }
-            if self.updateVerdict(index, { $0.tick(now: $1) }) { isChanged = true }
+            guard let next = self.backends[index].healthState?.nextEvaluationAt, next <= now else { continue }
+            if self.updateHealthState(index, { $0.tick(now: $1) }) { isChanged = true }
         }
         return isChanged
     }
@@ -101,7 +101,7 @@ extension PoolSupervisor {
             sendProxy: self.shared.settings.sendProxy,
             tls: self.shared.tls,
             isHTTP2: self.shared.settings.isHTTP2 || self.shared.settings.negotiatesProtocol,
-            history: self.backends[backend].verdict?.state ?? .unchecked,
+            history: self.backends[backend].healthState?.state ?? .unchecked,
             seed: self.random.next(),
             closeIdleConnections: { [closeKept = self.loopCallbacks.closeIdleConnections] in closeKept(shared, $0) },
             report: { [weak self] in self?.checkCompleted(shared, $0) }
@@ -110,17 +110,17 @@ extension PoolSupervisor {
         checker.start()
     }
 
-    private func checkCompleted(_ shared: SharedBackend, _ conclusion: HealthCheckStateMachine.Conclusion) {
+    private func checkCompleted(_ shared: SharedBackend, _ conclusion: HealthCheckStateMachine.CheckOutcome) {
         guard let backend = self.backendList.index(of: shared) else { return }
         if conclusion.failure == nil {
             self.backends[backend].checkCounts.successes &+= 1
-            self.backends[backend].passedCheckAt = self.now()
+            self.backends[backend].lastPassedCheckAt = self.now()
         } else {
             self.backends[backend].checkCounts.failures &+= 1
         }
         guard let checker = self.backends[backend].checker else { return }
         let now = self.now()
-        self.backends[backend].checkEnded(timeout: checker.lastTimeout, now: now)
+        self.backends[backend].checkEnded(timeout: checker.lastTimeoutPhase, now: now)
         let reason = conclusion.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }
         self.applyCheckHistory(checker.history, of: backend, reason: reason ?? "reported by other members")
@@ -131,25 +131,25 @@ extension PoolSupervisor {
     private func updateLastResort(_ backend: Int) {
         guard self.backends[backend].state == .down, self.shared.pool.panicThreshold == nil,
             self.backends[backend].isUsable != self.backends[backend].isUsableAsLastResort,
-            !self.isAnyUp
+            !self.isAnyBackendUp
         else { return }
-        self.updateSoon(isUrgent: true)
+        self.scheduleSnapshotUpdate(isUrgent: true)
     }
 
     /// Applies the result of this node's health checks of a backend.
     func applyCheckHistory(_ history: CheckHistory, of backend: Int, reason: String) {
         let (wasUnverifiedUp, wasUnverifiedDown) = (
-            self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
+            self.backends[backend].isUpOnlyByPeers, self.backends[backend].isDownOnlyByPeers
         )
-        let isChanged = self.updateVerdict(backend, reason: reason) { $0.recordCheck(history, now: $1) }
-        let isBack = history.lastCheckPassed && self.endEjection(of: backend)
+        let isChanged = self.updateHealthState(backend, reason: reason) { $0.recordCheck(history, now: $1) }
+        let isBack = history.lastCheckPassed && self.endEjectionIfRecovered(of: backend)
         let (isUnverifiedUp, isUnverifiedDown) = (
-            self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
+            self.backends[backend].isUpOnlyByPeers, self.backends[backend].isDownOnlyByPeers
         )
         // Whether a backend is usable also depends on whether this node's own checks confirm what other members report.
         if isChanged || isBack || wasUnverifiedUp != isUnverifiedUp || wasUnverifiedDown != isUnverifiedDown {
-            let isUrgent = self.backends[backend].isDown || !self.isAnyUp
-            self.updateSoon(isUrgent: isUrgent)
+            let isUrgent = self.backends[backend].isDown || !self.isAnyBackendUp
+            self.scheduleSnapshotUpdate(isUrgent: isUrgent)
         } else {
             self.scheduleNextEvent(after: backend)
         }
@@ -160,13 +160,13 @@ extension PoolSupervisor {
 
 extension PoolSupervisor {
     /// The time between two log messages about a backend that fails and cannot be ejected.
-    private static let loggingInterval = Duration.seconds(60)
+    private static let ejectionLimitLogInterval = Duration.seconds(60)
 
     /// Handles a backend that has reached the threshold of consecutive failures.
     package func failureThresholdReached(backend shared: SharedBackend, _ last: BackendFailure) {
         guard let backend = self.backendList.index(of: shared) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
-        _ = self.updateVerdict(backend) { $0.recordRequestFailures(now: $1) }
+        _ = self.updateHealthState(backend) { $0.recordRequestFailures(now: $1) }
         guard let limits = self.ejectionLimits else { return }
         let now = self.now()
         let ejected = self.backends.count(where: \.isEjected)
@@ -175,8 +175,8 @@ extension PoolSupervisor {
         let outcome = ejection.handleFailureThreshold(
             limits,
             isAllowed: isAllowed,
-            cause: last.cause,
-            servedAt: self.backends[backend].verdict?.lastRequestSuccessAt,
+            cause: last.ejectionCause,
+            servedAt: self.backends[backend].healthState?.lastRequestSuccessAt,
             now: now
         )
         self.backends[backend].ejection = ejection
@@ -186,14 +186,16 @@ extension PoolSupervisor {
             let seconds = (until - now).nanoseconds / 1_000_000_000
             let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(last.message)"]
             self.log(backend, "backend ejected: too many consecutive failures", metadata)
-            let count = self.backendList.failureRules?.threshold ?? 0
+            let count = self.backendList.failureRules?.consecutiveFailureThreshold ?? 0
             self.backends[backend].downCauses.recordEjection(
                 "\(count) consecutive failures, last: \(last.message)",
                 now: now
             )
-            self.updateSoon(isUrgent: true)
+            self.scheduleSnapshotUpdate(isUrgent: true)
         case .limitReached:
-            if let logged = self.backends[backend].ejectionLimitLoggedAt, now - logged < Self.loggingInterval { break }
+            if let logged = self.backends[backend].ejectionLimitLoggedAt, now - logged < Self.ejectionLimitLogInterval {
+                break
+            }
             self.backends[backend].ejectionLimitLoggedAt = now
             self.log(backend, "failing backend not ejected: ejection limit reached", ["reason": "\(last.message)"])
         case .alreadyEjected:
@@ -212,9 +214,9 @@ extension PoolSupervisor {
     }
 
     /// Ends expired ejections and returns whether there were any.
-    func endEjections(now: Duration) -> Bool {
+    func endExpiredEjections(now: Duration) -> Bool {
         var isChanged = false
-        for index in self.backends.indices where self.backends[index].ejection?.tick(now: now) == true {
+        for index in self.backends.indices where self.backends[index].ejection?.endIfExpired(now: now) == true {
             self.ejectionEnded(index)
             isChanged = true
         }
@@ -224,7 +226,7 @@ extension PoolSupervisor {
     /// Ends an ejection early if a passed health check proves recovery.
     ///
     /// Returns whether it did.
-    private func endEjection(of backend: Int) -> Bool {
+    private func endEjectionIfRecovered(of backend: Int) -> Bool {
         guard !self.backends[backend].isDown, self.backends[backend].ejection?.checkSucceeded(now: self.now()) == true
         else {
             return false

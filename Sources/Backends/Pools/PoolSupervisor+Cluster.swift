@@ -11,7 +11,7 @@ extension PoolSupervisor {
         let names = Set(members.map(\.identity.name))
         for name in self.remoteInFlight.keys where !names.contains(name) { self.remoteInFlight[name] = nil }
         self.members = members.map {
-            WaterFilling.Member(name: $0.identity.name, acceptsWork: !$0.metadata.isDraining)
+            ClusterLoadEstimator.Member(name: $0.identity.name, acceptsWork: !$0.metadata.isDraining)
         }
         let now = self.now()
         let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
@@ -20,37 +20,37 @@ extension PoolSupervisor {
         // If all members are draining, they must still run checks for the requests in flight.
         let able = members.filter { !$0.metadata.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
-        guard checking != self.checkingMembers else { return }
-        self.checkingMembers = checking
-        self.updateLimitShare()
-        self.assignChecks()
+        guard checking != self.healthCheckingMembers else { return }
+        self.healthCheckingMembers = checking
+        self.updateConnectionLimitShare()
+        self.assignHealthChecks()
     }
 
     /// Copies members' load reports from the previous supervisor after a reload.
     ///
     /// Otherwise limits would be wrong for up to a second, until the members report again.
-    func receiveReports(to former: PoolSupervisor) {
+    func copyLoadReports(to former: PoolSupervisor) {
         let indices = self.backendList.indices(in: former.backendList)
-        self.limitShare = former.limitShare
+        self.connectionLimitShare = former.connectionLimitShare
         let now = self.now()
         if let coordinator = former.coordinator {
             self.coordinator?.inheritState(from: coordinator, indices: indices, members: self.members, now: now)
         }
         for (member, counts) in former.remoteInFlight {
             let known = indices.enumerated().compactMap { index, former in
-                former.map { WaterFilling.Report.Count(backend: index, inFlight: counts[$0]) }
+                former.map { ClusterLoadEstimator.Report.Count(backend: index, inFlight: counts[$0]) }
             }
-            self.receive(WaterFilling.Report(counts: known), from: member, at: now)
+            self.receive(ClusterLoadEstimator.Report(counts: known), from: member, at: now)
         }
     }
 
     /// Discards the reports of a member that died, left or restarted.
-    func forget(_ member: String) {
+    func removeMemberReports(_ member: String) {
         self.remoteInFlight[member] = nil
-        self.updateLimitShare()
+        self.updateConnectionLimitShare()
         if self.coordinator?.dropReports(member) == true { self.loopCallbacks.wakeQueuedRequests() }
         var isChanged = false
-        for index in self.backends.indices where self.updateVerdict(index, { $0.removeMember(member, now: $1) }) {
+        for index in self.backends.indices where self.updateHealthState(index, { $0.removeMember(member, now: $1) }) {
             isChanged = true
         }
         if isChanged { self.update() } else { self.scheduleNextEvent() }
@@ -58,7 +58,7 @@ extension PoolSupervisor {
 
     /// Creates or updates the coordinator if the pool balances by cluster-wide counts.
     func updateCoordinator(_ backends: [PickTable.Backend], now: Duration) {
-        guard self.backendList.isCoordinated, !self.isDormant else {
+        guard self.backendList.usesClusterWideLoad, !self.isDormant else {
             self.previousCoordinator = nil
             return
         }
@@ -77,7 +77,7 @@ extension PoolSupervisor {
     }
 
     /// Applies a member's in-flight counts.
-    func receive(_ report: WaterFilling.Report, from member: String, at time: Duration) {
+    func receive(_ report: ClusterLoadEstimator.Report, from member: String, at time: Duration) {
         // Thousands of dormant pools get an empty report every two seconds, and only the first one changes anything.
         if self.isDormant, report.counts.isEmpty, !report.hasLoad, self.remoteInFlight[member] != nil { return }
         var counts = self.remoteInFlight[member] ?? self.backends.map { _ in 0 }
@@ -86,7 +86,7 @@ extension PoolSupervisor {
         }
         self.remoteInFlight[member] = counts
         if self.isUnused, report.hasLoad { self.markUsed() }
-        self.updateLimitShare()
+        self.updateConnectionLimitShare()
         if self.coordinator?.receive(report, from: member, now: time) == true {
             self.loopCallbacks.wakeQueuedRequests()
         }
@@ -96,26 +96,26 @@ extension PoolSupervisor {
     func setFaultyMembers(_ members: Set<String>) {
         guard members != self.faultyMembers else { return }
         self.faultyMembers = members
-        self.assignChecks()
+        self.assignHealthChecks()
     }
 
     /// Applies a member's health report and returns whether the backend's verdict changed.
     func receive(_ observation: ClusterHealthState.Observation, about backend: Int, from member: String) -> Bool {
-        self.updateVerdict(backend) { $0.receiveReport(from: member, observation, now: $1) }
+        self.updateHealthState(backend) { $0.receiveReport(from: member, observation, now: $1) }
     }
 
     /// Returns this node's in-flight counts for sending to other members.
-    func publishLoad(at time: Duration) -> WaterFilling.Report {
+    func publishLoad(at time: Duration) -> ClusterLoadEstimator.Report {
         self.activateIfUsed()
-        guard !self.isDormant else { return WaterFilling.Report(counts: []) }
+        guard !self.isDormant else { return ClusterLoadEstimator.Report(counts: []) }
         self.recordReportedInFlight()
         if let published = self.coordinator?.publish(now: time) {
             if published.hasMoreRoom { self.loopCallbacks.wakeQueuedRequests() }
             return published.report
         }
-        return WaterFilling.Report(
+        return ClusterLoadEstimator.Report(
             counts: self.backends.indices.map { index in
-                WaterFilling.Report.Count(backend: index, inFlight: self.table.inFlight(index))
+                ClusterLoadEstimator.Report.Count(backend: index, inFlight: self.table.inFlight(index))
             }
         )
     }
@@ -132,7 +132,7 @@ extension PoolSupervisor {
     ///
     /// Called every 250 ms.
     func updateSuccessRates() {
-        guard self.backendList.isCoordinated, !self.isDormant else { return }
+        guard self.backendList.usesClusterWideLoad, !self.isDormant else { return }
         var isChanged = false
         for index in self.backends.indices where self.backends[index].updateSuccessRate() { isChanged = true }
         if isChanged { self.update() }
@@ -154,7 +154,7 @@ extension PoolSupervisor {
     ///
     /// This saves work with thousands of rarely used Ingresses. A pool with limits is never dormant, since they must be
     /// shared from the first request.
-    var isDormant: Bool { self.isUnused && !self.backendList.hasLimits }
+    var isDormant: Bool { self.isUnused && !self.backendList.hasConnectionLimits }
 
     private func activateIfUsed() {
         if self.isUnused, self.backends.contains(where: \.hasRecentTraffic) { self.markUsed() }
@@ -172,17 +172,17 @@ extension PoolSupervisor {
     private func markUsed() {
         let wasDormant = self.isDormant
         self.isUnused = false
-        guard wasDormant, self.backendList.isCoordinated else { return }
+        guard wasDormant, self.backendList.usesClusterWideLoad else { return }
         self.update()
         // Replay the known counts, since the next report for an idle pool may take seconds.
         for (member, counts) in self.remoteInFlight {
-            let known = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
-            self.receive(WaterFilling.Report(counts: known), from: member, at: self.now())
+            let known = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
+            self.receive(ClusterLoadEstimator.Report(counts: known), from: member, at: self.now())
         }
     }
 }
 
-extension WaterFilling.Report {
+extension ClusterLoadEstimator.Report {
     /// Whether requests are arriving or in flight.
     var hasLoad: Bool { self.arrivalRate ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
 }
@@ -192,12 +192,12 @@ extension WaterFilling.Report {
 /// Divides the pool's `max_connections` among the cluster members, in the same way as a backend's limit.
 extension PoolSupervisor {
     /// Recomputes this node's share of the pool's `max_connections` from the other members' load reports.
-    func updateLimitShare() {
+    func updateConnectionLimitShare() {
         guard let slots = self.shared.requestSlots, let max = self.shared.pool.maxConnections else { return }
-        let limit = self.limitShare.limit(
+        let limit = self.connectionLimitShare.limit(
             max: max,
             others: self.remoteInFlight.values.reduce(0) { $0 + $1.reduce(0, +) },
-            nodes: Set(self.checkingMembers).union([self.environment.nodeName]).count,
+            nodes: Set(self.healthCheckingMembers).union([self.environment.nodeName]).count,
             isKnown: !self.remoteInFlight.isEmpty
         )
         if slots.setLimit(limit) { self.loopCallbacks.wakeQueuedRequests() }
@@ -206,7 +206,7 @@ extension PoolSupervisor {
     /// Records the in-flight count that is being reported to other members.
     func recordReportedInFlight() {
         guard let slots = self.shared.requestSlots else { return }
-        self.limitShare.recordReported(slots.count)
-        self.updateLimitShare()
+        self.connectionLimitShare.recordReported(slots.count)
+        self.updateConnectionLimitShare()
     }
 }

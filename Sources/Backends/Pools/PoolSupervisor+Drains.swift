@@ -10,7 +10,7 @@ import Health
 extension SupervisedBackend {
     /// Whether sticky sessions may continue: the backend is healthy, and has weight 0 or is draining within the
     /// deadline.
-    func mayKeepSessions(of pool: Pool, wall: UInt64) -> Bool {
+    func mayKeepStickySessions(of pool: Pool, wall: UInt64) -> Bool {
         guard let sticky = pool.sticky, self.overrides.isDraining || self.weight == 0 else { return false }
         var condition = self.condition
         condition.isDraining = false
@@ -21,14 +21,14 @@ extension SupervisedBackend {
     /// passed.
     ///
     /// A down backend that is used in panic mode keeps its streams and gets new ones.
-    func mustEndStreams(of pool: Pool, wall: UInt64) -> Bool {
+    func mustCloseTCPStreams(of pool: Pool, wall: UInt64) -> Bool {
         guard !self.isUsable else { return false }
         if self.isDown, pool.onDown == .close { return true }
         return self.drainEnd(after: pool.drainDeadline).map { $0 <= wall } ?? false
     }
 
     /// The drain deadline, at which remaining sticky sessions and TCP streams are closed; nil if there is none.
-    func endOfSessions(of pool: Pool) -> UInt64? {
+    func sessionDrainDeadline(of pool: Pool) -> UInt64? {
         self.drainEnd(after: pool.sticky?.drainDeadline ?? pool.drainDeadline)
     }
 
@@ -41,7 +41,7 @@ extension SupervisedBackend {
 
 extension PoolSupervisor {
     /// When the next deadline of a drain passes, by the monotonic clock; nil for never.
-    func nextDrainEnd(now: Duration) -> Duration? {
+    func nextDrainDeadline(now: Duration) -> Duration? {
         let deadlines = [self.shared.pool.sticky?.drainDeadline, self.shared.pool.drainDeadline].compactMap { $0 }
         guard !deadlines.isEmpty else { return nil }
         let wall = WallClock.milliseconds
@@ -50,12 +50,12 @@ extension PoolSupervisor {
     }
 
     /// Whether a drain deadline has passed since the current snapshot.
-    var areDrainsStale: Bool {
+    var hasDrainDeadlinePassed: Bool {
         let (pool, wall) = (self.shared.pool, WallClock.milliseconds)
         guard pool.sticky != nil || pool.drainDeadline != nil else { return false }
         return self.backends.contains { backend in
-            backend.keepsSessions != backend.mayKeepSessions(of: pool, wall: wall)
-                || backend.endsStreams != backend.mustEndStreams(of: pool, wall: wall)
+            backend.keepsStickySessions != backend.mayKeepStickySessions(of: pool, wall: wall)
+                || backend.shouldCloseTCPStreams != backend.mustCloseTCPStreams(of: pool, wall: wall)
         }
     }
 }

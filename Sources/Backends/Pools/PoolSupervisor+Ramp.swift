@@ -6,7 +6,7 @@ extension PoolSupervisor {
     /// How far the start time of a slow start may shift before a new pool snapshot is published.
     ///
     /// Members report slightly different times because of network delays.
-    private static let startTolerance = Duration.milliseconds(250)
+    private static let slowStartTimeTolerance = Duration.milliseconds(250)
 
     /// The fraction of its weight that a backend gets during slow start.
     package func slowStartFactor(_ index: Int, now: Duration) -> Double {
@@ -19,12 +19,12 @@ extension PoolSupervisor {
     /// Whether a backend's slow start began, shifted or ended since the last pool snapshot.
     ///
     /// Health reports can cause that without a state change.
-    var isRampStale: Bool {
+    var hasSlowStartChanged: Bool {
         guard self.slowStart != nil else { return false }
         return self.backends.contains { backend in
-            switch (backend.upSince, backend.rampStart) {
+            switch (backend.upSince, backend.slowStartBeganAt) {
             case (nil, nil): false
-            case (let new?, let old?): max(new - old, old - new) > Self.startTolerance
+            case (let new?, let old?): max(new - old, old - new) > Self.slowStartTimeTolerance
             default: true
             }
         }

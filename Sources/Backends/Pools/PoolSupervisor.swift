@@ -28,28 +28,28 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Whether a new snapshot is scheduled, and how soon.
     private var pendingUpdate = PendingUpdate.none
     /// The time it took to build the last snapshot.
-    private var updateDuration = Duration.zero
+    private var lastSnapshotBuildTime = Duration.zero
     private var timer: Scheduled<Void>?
-    private var timerDue: Duration?
+    private var timerDeadline: Duration?
     private(set) var table: PickTable
     /// Whether any backend is up in the current snapshot.
-    private(set) var isAnyUp = false
+    private(set) var isAnyBackendUp = false
 
     // MARK: Removed backends
 
     /// Removed backends that may still have requests in flight.
     package var removedBackends: [RemovedBackend] = []
     /// The accumulated health check counters of removed backends.
-    package private(set) var removedCheckCounts = HealthCheckCounters()
+    package private(set) var removedBackendCheckCounts = HealthCheckCounters()
 
     // MARK: The cluster
 
     /// The live members that run health checks, including this node unless it is draining.
-    package var checkingMembers: [String]
+    package var healthCheckingMembers: [String]
     /// Members whose health reports are ignored.
     var faultyMembers: Set<String> = []
     /// The live cluster members, in the form that ``PoolCoordinator`` needs for load balancing.
-    var members: [WaterFilling.Member] = []
+    var members: [ClusterLoadEstimator.Member] = []
     /// The in-flight counts of other members, by member name and backend index.
     var remoteInFlight: [String: [Int]] = [:]
     @Boxed var coordinator: PoolCoordinator?
@@ -58,7 +58,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The previous list's coordinator and each current backend's index in it, kept until a new coordinator exists.
     @Boxed var previousCoordinator: (PoolCoordinator, indices: [Int?])?
     /// This node's share of the pool-level `max_connections`.
-    var limitShare = ClusterConnectionLimit()
+    var connectionLimitShare = ClusterConnectionLimit()
 
     /// Creates a supervisor, which is inactive until ``start()``.
     ///
@@ -89,14 +89,14 @@ package final class PoolSupervisor: @unchecked Sendable {
             rules: SupervisedBackend.PoolContext(
                 nodeName: environment.nodeName,
                 check: check,
-                isSameCheck: check?.kind == formerCheck?.kind && check?.port == formerCheck?.port,
+                isHealthCheckKindUnchanged: check?.kind == formerCheck?.kind && check?.port == formerCheck?.port,
                 canEject: backendList.canEject,
                 now: now
             ),
             joinedAt: previous == nil ? nil : now
         )
         self.isUnused = shared.pool.origin != nil && previous?.isUnused != false
-        self.checkingMembers = previous?.checkingMembers ?? [environment.nodeName]
+        self.healthCheckingMembers = previous?.healthCheckingMembers ?? [environment.nodeName]
         self.table = PickTable(
             algorithm: BalancingAlgorithm(shared.pool.algorithm),
             backends: [],
@@ -147,7 +147,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     func setBackendList(_ backendList: PoolBackendList, gone: [Int], joinedAt: Duration?) {
         for index in gone {
             self.backends[index].checker?.stop()
-            self.removedCheckCounts.add(self.backends[index].checkCounts)
+            self.removedBackendCheckCounts.add(self.backends[index].checkCounts)
         }
         let indices = backendList.previousIndices
         self.backendList = backendList
@@ -158,7 +158,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             rules: SupervisedBackend.PoolContext(
                 nodeName: self.environment.nodeName,
                 check: self.shared.pool.healthCheck,
-                isSameCheck: true,
+                isHealthCheckKindUnchanged: true,
                 canEject: backendList.canEject,
                 now: self.now()
             ),
@@ -186,15 +186,15 @@ package final class PoolSupervisor: @unchecked Sendable {
             isUsable: list(\.isUsable),
             acceptsNewTraffic: list { $0.isUsable && $0.weight > 0 },
             isDown: list(\.isDown),
-            keepsConnections: list { $0.isUsable || $0.keepsSessions },
+            keepsIdleConnections: list { $0.isUsable || $0.keepsStickySessions },
             isDrained: list { $0.state == .draining },
-            endsStreams: list(\.endsStreams)
+            shouldCloseTCPStreams: list(\.shouldCloseTCPStreams)
         )
     }
 
     package func start() {
         self.isRunning = true
-        self.assignChecks()
+        self.assignHealthChecks()
         self.scheduleNextEvent()
     }
 
@@ -208,7 +208,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
         self.timer?.cancel()
         self.timer = nil
-        self.timerDue = nil
+        self.timerDeadline = nil
     }
 
     /// Applies operator overrides and publishes a snapshot if any changed.
@@ -253,7 +253,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Set `isUrgent` if requests are going to a down backend or finding none; the snapshot is then built in this event
     /// loop iteration. Otherwise large pools wait briefly, because thousands of backends come up one by one at startup
     /// and each snapshot takes linear time.
-    func updateSoon(isUrgent: Bool) {
+    func scheduleSnapshotUpdate(isUrgent: Bool) {
         let batchDelay = Self.batchDelayPerBackend * self.backends.count
         let isNow = isUrgent || batchDelay < Self.minBatchDelay
         let pending = isNow ? PendingUpdate.now : .later
@@ -265,7 +265,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             self.eventLoop.execute { finish() }
         } else {
             // Scale the delay so that building snapshots takes at most a fifth of the event loop's time.
-            let delay = max(batchDelay, self.updateDuration * 4)
+            let delay = max(batchDelay, self.lastSnapshotBuildTime * 4)
             self.eventLoop.scheduleTask(in: .nanoseconds(Int64(clamping: delay.nanoseconds))) { finish() }
         }
     }
@@ -273,11 +273,11 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Builds a snapshot and publishes it to the event loops.
     package func update() {
         let begin = Self.now
-        defer { self.updateDuration = Self.now - begin }
+        defer { self.lastSnapshotBuildTime = Self.now - begin }
         self.pendingUpdate = .none
         self.rebuildPickTable()
         self.loopCallbacks.publish(self.snapshot)
-        self.updateCheckDemand(isUp: self.isAnyUp)
+        self.checkAllBackendsIfNoneUp(isUp: self.isAnyBackendUp)
         self.scheduleNextEvent()
     }
 
@@ -285,16 +285,16 @@ package final class PoolSupervisor: @unchecked Sendable {
         let (pool, now, wall) = (self.shared.pool, self.now(), WallClock.milliseconds)
         for index in self.backends.indices {
             self.backends[index].state = self.backends[index].condition.state
-            self.backends[index].rampStart = pool.slowStart == nil ? nil : self.backends[index].upSince
+            self.backends[index].slowStartBeganAt = pool.slowStart == nil ? nil : self.backends[index].upSince
         }
         self.updateUsableBackends(now: now)
         for index in self.backends.indices {
-            self.backends[index].keepsSessions = self.backends[index].mayKeepSessions(of: pool, wall: wall)
-            self.backends[index].endsStreams = self.backends[index].mustEndStreams(of: pool, wall: wall)
-            self.backends[index].sessionsEnd = self.backends[index].endOfSessions(of: pool)
+            self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(of: pool, wall: wall)
+            self.backends[index].shouldCloseTCPStreams = self.backends[index].mustCloseTCPStreams(of: pool, wall: wall)
+            self.backends[index].sessionsClosedAt = self.backends[index].sessionDrainDeadline(of: pool)
         }
         let zones = self.environment.zone.map { own in
-            ZoneTrafficSplit.isNear(zones: self.backends.map(\.configured.zone), localZone: own)
+            ZoneTrafficSplit.localZoneFlags(zones: self.backends.map(\.configured.zone), localZone: own)
         }
         let tiers = BackupTiers(
             self.backends.indices.map { index in
@@ -313,13 +313,13 @@ package final class PoolSupervisor: @unchecked Sendable {
             spares: tiers.standbyBackends
         )
         let states = self.backends.map(\.state)
-        self.isAnyUp = states.contains(.up)
-        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isUnverifiedUp }
-        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isUnverifiedUp }
-        self.shared.activity.wake()
+        self.isAnyBackendUp = states.contains(.up)
+        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isUpOnlyByPeers }
+        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isUpOnlyByPeers }
+        self.shared.activity.markActive()
         self.shared.backendStates.withLockedValue { $0 = states }
         self.shared.isServing.withLockedValue { $0 = isServing }
-        self.shared.uncheckedCount.withLockedValue { $0 = unchecked }
+        self.shared.uncheckedBackendCount.withLockedValue { $0 = unchecked }
     }
 
     /// Determines which backends may receive new traffic.
@@ -327,14 +327,15 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The last resort includes ejected backends, new ones, and those that only other members report as down.
     private func updateUsableBackends(now: Duration) {
         let wasUsable = self.backends.contains(where: \.isUsable)
-        let rule = PanicRule(threshold: self.shared.pool.panicThreshold)
-        for (index, isUsable) in rule.usable(self.backends.map(\.state)).enumerated() {
+        let rule = PanicThreshold(threshold: self.shared.pool.panicThreshold)
+        for (index, isUsable) in rule.usableFlags(self.backends.map(\.state)).enumerated() {
             self.backends[index].isUsable = isUsable
         }
         let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configured.backup).min()
         for index in self.backends.indices {
             let standsIn =
-                tierInUse.map(self.backends[index].takesPrecedence(tier:)) ?? self.backends[index].isUsableAsLastResort
+                tierInUse.map(self.backends[index].servesUncheckedBeforeBackup(tier:))
+                ?? self.backends[index].isUsableAsLastResort
             if standsIn { self.backends[index].isUsable = true }
             if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
         }
@@ -350,17 +351,17 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Sets the timer for the next event, or publishes a snapshot if the slow start ramps are stale.
     func scheduleNextEvent() {
         guard self.isRunning else { return }
-        guard !self.isRampStale else { return self.update() }
+        guard !self.hasSlowStartChanged else { return self.update() }
         let (now, slowStart) = (self.now(), self.slowStart)
-        var next: Duration? = .earlier(self.nextDrainEnd(now: now), self.nextRemovalDeadline)
+        var next: Duration? = .earlier(self.nextDrainDeadline(now: now), self.nextRemovalDeadline)
         // Loop by index, since an iterator would copy each large record.
         for index in self.backends.indices {
-            next = .earlier(next, self.backends[index].nextEvent(slowStart, now: now))
+            next = .earlier(next, self.backends[index].nextTimerDeadline(slowStart, now: now))
         }
         guard let due = next else { return }
-        if let timerDue = self.timerDue, timerDue <= due { return }
+        if let timerDeadline = self.timerDeadline, timerDeadline <= due { return }
         self.timer?.cancel()
-        self.timerDue = due
+        self.timerDeadline = due
         let delay = TimeAmount.nanoseconds(Int64(clamping: max(.zero, due - now).nanoseconds))
         let supervisor = NIOLoopBound(self, eventLoop: self.eventLoop)
         self.timer = self.eventLoop.scheduleTask(in: delay) { supervisor.value.timerFired() }
@@ -370,19 +371,21 @@ package final class PoolSupervisor: @unchecked Sendable {
     ///
     /// Scanning all backends after each check would take quadratic time.
     func scheduleNextEvent(after backend: Int) {
-        guard self.slowStart == nil, let timerDue = self.timerDue else { return self.scheduleNextEvent() }
-        if let due = self.backends[backend].verdict?.nextTickAt, due < timerDue { self.scheduleNextEvent() }
+        guard self.slowStart == nil, let timerDeadline = self.timerDeadline else { return self.scheduleNextEvent() }
+        if let due = self.backends[backend].healthState?.nextEvaluationAt, due < timerDeadline {
+            self.scheduleNextEvent()
+        }
     }
 
     private func timerFired() {
-        self.timerDue = nil
+        self.timerDeadline = nil
         self.timer = nil
         let now = self.now()
-        var isChanged = self.endEjections(now: now)
+        var isChanged = self.endExpiredEjections(now: now)
         self.closeExpiredStreams(now: now)
-        if self.tickVerdicts(now: now) { isChanged = true }
-        let isRamping = self.slowStart != nil && self.backends.contains { $0.rampStart != nil }
-        if isChanged || isRamping || self.areDrainsStale { self.update() } else { self.scheduleNextEvent() }
+        if self.fireHealthStateTimers(now: now) { isChanged = true }
+        let isRamping = self.slowStart != nil && self.backends.contains { $0.slowStartBeganAt != nil }
+        if isChanged || isRamping || self.hasDrainDeadlinePassed { self.update() } else { self.scheduleNextEvent() }
     }
 
     /// The current time of the supervisor's clock.

@@ -18,7 +18,7 @@ package typealias ConnectFailureHandler = @Sendable (_ pool: String, _ backend: 
 /// It survives every change that preserves the backend's name and address.
 package final class SharedBackend: Sendable {
     /// The minimum interval between connect failure reports, in nanoseconds.
-    private static let reportInterval: UInt64 = 1_000_000_000
+    private static let connectFailureReportInterval: UInt64 = 1_000_000_000
     /// Nanoseconds for which keep-alive is disabled for a backend that serves one connection at a time.
     private static let keepAliveSuspension: UInt64 = 600_000_000_000
 
@@ -26,7 +26,7 @@ package final class SharedBackend: Sendable {
     /// The configured address.
     package let endpoint: Endpoint
     /// The hash that identifies the backend in gossip.
-    let key: BackendKey
+    let gossipID: BackendKey
     /// Exact number of exchanges in flight on this node.
     package let load = BackendLoad()
     /// Consecutive failures in live traffic.
@@ -44,7 +44,7 @@ package final class SharedBackend: Sendable {
     private let resolvedAddresses: NIOLockedValueBox<BackendAddresses>?
     private let onConnectFailure: ConnectFailureHandler
     /// The earliest time of the next connect failure report, in monotonic nanoseconds.
-    private let nextReportAt = Atomic<UInt64>(0)
+    private let nextConnectFailureReportAt = Atomic<UInt64>(0)
 
     /// `onConnectFailure` is called at most once a second.
     init(
@@ -54,7 +54,7 @@ package final class SharedBackend: Sendable {
     ) {
         self.name = backend.name
         self.endpoint = backend.address
-        self.key = ClusterKeys.backend(backend.name, of: pool)
+        self.gossipID = GossipIdentifiers.backend(backend.name, of: pool)
         self.pool = pool
         self.onConnectFailure = onConnectFailure
         let addresses = Self.addresses(of: backend)
@@ -83,7 +83,7 @@ package final class SharedBackend: Sendable {
     ///
     /// Read only when a connection is opened.
     package var addresses: [SocketAddress] {
-        self.staticAddresses ?? self.resolvedAddresses?.withLockedValue { $0.inOrder } ?? []
+        self.staticAddresses ?? self.resolvedAddresses?.withLockedValue { $0.addressesByPreference } ?? []
     }
 
     /// Updates the resolved addresses.
@@ -92,7 +92,7 @@ package final class SharedBackend: Sendable {
     func setAddresses(of backend: ApusConfiguration.Pool.Backend) -> Bool {
         guard let resolvedAddresses = self.resolvedAddresses else { return false }
         let addresses = Self.addresses(of: backend)
-        return resolvedAddresses.withLockedValue { $0.change(to: addresses) }
+        return resolvedAddresses.withLockedValue { $0.replaceAddresses(to: addresses) }
     }
 
     /// Records a connect failure, so that new connections try another address first.
@@ -105,10 +105,11 @@ package final class SharedBackend: Sendable {
     /// Only backends with a host name are reported.
     package func reportUnreachable(now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
         guard case .host = self.endpoint else { return }
-        let next = self.nextReportAt.load(ordering: .relaxed)
-        let later = now &+ Self.reportInterval
+        let next = self.nextConnectFailureReportAt.load(ordering: .relaxed)
+        let later = now &+ Self.connectFailureReportInterval
         guard now >= next,
-            self.nextReportAt.compareExchange(expected: next, desired: later, ordering: .relaxed).exchanged
+            self.nextConnectFailureReportAt.compareExchange(expected: next, desired: later, ordering: .relaxed)
+                .exchanged
         else { return }
         self.onConnectFailure(self.pool, self.name)
     }

@@ -25,7 +25,7 @@ package final class SharedPool: Sendable {
     /// The number of backends without a local health check result.
     ///
     /// Written by the pool's supervisor and read by the admin API.
-    package let uncheckedCount = NIOLockedValueBox(0)
+    package let uncheckedBackendCount = NIOLockedValueBox(0)
     /// Whether a backend is up or every backend has been checked.
     package var canServe: Bool { self.backendStates.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
     /// The limit on requests in flight; nil without a pool-level `max_connections`.
@@ -36,14 +36,14 @@ package final class SharedPool: Sendable {
     package let activity = PoolActivity()
     private let isClustered: Bool
     private let connectFailures: ConnectFailureHandler
-    private let currentList: NIOLockedValueBox<PoolBackendList>
+    private let currentBackendList: NIOLockedValueBox<PoolBackendList>
     /// The number of queued requests on all event loops.
-    private let waitingTotal = Atomic<Int>(0)
+    private let queuedRequestTotal = Atomic<Int>(0)
     /// The arrival time of the oldest queued request on each event loop.
-    private let oldestByLoop: [OldestWaiter]
+    private let oldestWaiterByLoop: [OldestWaiter]
     /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
-    private let nextResolutionAt = Atomic<UInt64>(0)
-    private let failuresHandler = NIOLockedValueBox<(@Sendable (SharedBackend, BackendFailure) -> Void)?>(nil)
+    private let nextDNSLookupAt = Atomic<UInt64>(0)
+    private let failureThresholdHandler = NIOLockedValueBox<(@Sendable (SharedBackend, BackendFailure) -> Void)?>(nil)
 
     /// Boxes an atomic timestamp so that it can be stored in an array.
     ///
@@ -93,17 +93,17 @@ package final class SharedPool: Sendable {
             stickyKeys: stickyKeys,
             connectFailures: connectFailures
         )
-        self.currentList = NIOLockedValueBox(backendList)
+        self.currentBackendList = NIOLockedValueBox(backendList)
         let state = pool.healthCheck == nil ? BackendState.up : .unchecked
         self.backendStates = NIOLockedValueBox(pool.backends.map { _ in state })
         self.isServing = NIOLockedValueBox(state == .up)
-        self.oldestByLoop = (0..<loops).map { _ in OldestWaiter() }
+        self.oldestWaiterByLoop = (0..<loops).map { _ in OldestWaiter() }
     }
 
     /// The latest backend list.
     ///
     /// Event loops use the one in their snapshot, which lags slightly.
-    package var backendList: PoolBackendList { self.currentList.withLockedValue { $0 } }
+    package var backendList: PoolBackendList { self.currentBackendList.withLockedValue { $0 } }
 
     var backends: [SharedBackend] { self.backendList.backends }
 
@@ -122,29 +122,31 @@ package final class SharedPool: Sendable {
             stickyKeys: self.stickyKeys,
             connectFailures: self.connectFailures
         )
-        self.currentList.withLockedValue { $0 = backendList }
+        self.currentBackendList.withLockedValue { $0 = backendList }
         return backendList
     }
 
     /// Sets the handler for backends that reach the failure threshold.
     ///
     /// Called once, by the pool's supervisor.
-    package func onFailures(_ handler: @escaping @Sendable (_ backend: SharedBackend, _ last: BackendFailure) -> Void) {
-        self.failuresHandler.withLockedValue { $0 = handler }
+    package func setFailureThresholdHandler(
+        _ handler: @escaping @Sendable (_ backend: SharedBackend, _ last: BackendFailure) -> Void
+    ) {
+        self.failureThresholdHandler.withLockedValue { $0 = handler }
     }
 
     /// Reports that a backend has reached the threshold of consecutive failures.
     ///
     /// Does not block.
     package func failureThresholdReached(backend: SharedBackend, _ last: BackendFailure) {
-        self.failuresHandler.withLockedValue { $0 }?(backend, last)
+        self.failureThresholdHandler.withLockedValue { $0 }?(backend, last)
     }
 
     /// Requests DNS lookups for unresolved backends after a request found no backend, at most once a second.
-    package func requestResolution(now: UInt64) {
-        let next = self.nextResolutionAt.load(ordering: .relaxed)
+    package func requestDNSLookup(now: UInt64) {
+        let next = self.nextDNSLookupAt.load(ordering: .relaxed)
         guard now >= next,
-            self.nextResolutionAt.compareExchange(expected: next, desired: now &+ 1_000_000_000, ordering: .relaxed)
+            self.nextDNSLookupAt.compareExchange(expected: next, desired: now &+ 1_000_000_000, ordering: .relaxed)
                 .exchanged
         else { return }
         self.connectFailures(self.settings.name, nil)
@@ -162,18 +164,18 @@ package final class SharedPool: Sendable {
     }
 
     /// The number of queued requests on this node.
-    package var queuedRequestCount: Int { self.waitingTotal.load(ordering: .relaxed) }
+    package var queuedRequestCount: Int { self.queuedRequestTotal.load(ordering: .relaxed) }
 
     /// Reserves a queue slot for a request that arrived at `since`; returns false if the queue is full.
     ///
     /// On success, the caller must check once more for a free backend.
     package func enterQueue(loop: Int, since: UInt64) -> Bool {
-        let before = self.waitingTotal.wrappingAdd(1, ordering: .sequentiallyConsistent).oldValue
+        let before = self.queuedRequestTotal.wrappingAdd(1, ordering: .sequentiallyConsistent).oldValue
         guard before < self.settings.queueLimit else {
-            self.waitingTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
+            self.queuedRequestTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
             return false
         }
-        let oldest = self.oldestByLoop[loop]
+        let oldest = self.oldestWaiterByLoop[loop]
         if since < oldest.time.load(ordering: .relaxed) {
             oldest.time.store(since, ordering: .sequentiallyConsistent)
         }
@@ -185,15 +187,15 @@ package final class SharedPool: Sendable {
     ///
     /// `oldest` is the arrival time of the oldest request still queued on the loop.
     package func leaveQueue(loop: Int, oldest: UInt64) {
-        self.oldestByLoop[loop].time.store(oldest, ordering: .sequentiallyConsistent)
-        self.waitingTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
+        self.oldestWaiterByLoop[loop].time.store(oldest, ordering: .sequentiallyConsistent)
+        self.queuedRequestTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
     }
 
     /// The event loop with the oldest waiting request, which gets the next free slot; nil when none waits.
     package func loopWithOldestWaiter(preferring local: Int) -> Int? {
         var best = local
-        var oldest = self.oldestByLoop[local].time.load(ordering: .sequentiallyConsistent)
-        for (loop, waiting) in self.oldestByLoop.enumerated() {
+        var oldest = self.oldestWaiterByLoop[local].time.load(ordering: .sequentiallyConsistent)
+        for (loop, waiting) in self.oldestWaiterByLoop.enumerated() {
             let time = waiting.time.load(ordering: .sequentiallyConsistent)
             if time < oldest { (best, oldest) = (loop, time) }
         }
@@ -202,8 +204,8 @@ package final class SharedPool: Sendable {
 
     /// The next event loop to wake if no request queued on loop `local` can use the free connection slots; nil after
     /// the last one.
-    package func loop(behind local: Int) -> Int? {
-        let times = self.oldestByLoop.map { $0.time.load(ordering: .sequentiallyConsistent) }
+    package func nextLoopWithWaiters(behind local: Int) -> Int? {
+        let times = self.oldestWaiterByLoop.map { $0.time.load(ordering: .sequentiallyConsistent) }
         // If the local event loop has no queued request, sort it first, so that every other loop is tried after it.
         let own = times[local] == .max ? (0, -1) : (times[local], local)
         return times.indices.filter { times[$0] < .max && (times[$0], $0) > own }.min { times[$0] < times[$1] }

@@ -14,13 +14,13 @@ package struct SupervisedBackend: Sendable {
     /// When the backend was added to the running pool, or nil if it was present at startup.
     @Boxed private(set) var joinedAt: Duration?
     /// The combined result of this node's and the cluster's health checks; nil without a health check.
-    @Boxed var verdict: ClusterHealthState?
+    @Boxed var healthState: ClusterHealthState?
     /// The local health checker, or nil while this node does not check the backend.
     var checker: HealthChecker?
     package var checkCounts = HealthCheckCounters()
     var overloadDetector = OverloadDetector()
     /// When the backend last passed a local health check.
-    @Boxed package var passedCheckAt: Duration?
+    @Boxed package var lastPassedCheckAt: Duration?
     package var downCauses = DownCauses()
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
@@ -39,20 +39,20 @@ package struct SupervisedBackend: Sendable {
     /// In panic mode, this includes backends that are not up.
     var isUsable = false
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
-    package var keepsSessions = false
+    package var keepsStickySessions = false
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix milliseconds; nil if there is none.
-    @Boxed package var sessionsEnd: UInt64?
+    @Boxed package var sessionsClosedAt: UInt64?
     /// Whether the backend's TCP streams must be closed.
-    var endsStreams = false
+    var shouldCloseTCPStreams = false
     /// When the backend came up; nil without slow start.
-    @Boxed var rampStart: Duration?
+    @Boxed var slowStartBeganAt: Duration?
 
     /// The settings common to all backends of a pool.
     struct PoolContext {
         let nodeName: String
         let check: HealthCheck?
         /// Whether the kind of health check is unchanged, so that earlier results still apply.
-        let isSameCheck: Bool
+        let isHealthCheckKindUnchanged: Bool
         let canEject: Bool
         let now: Duration
     }
@@ -70,8 +70,8 @@ package struct SupervisedBackend: Sendable {
     ) {
         self = former ?? SupervisedBackend(index, in: backendList, joinedAt: joinedAt)
         self.entry = (backendList.configured, index)
-        self.verdict = Self.verdict(former: former, rules: rules, isAdded: former != nil || joinedAt != nil)
-        if self.verdict?.state != .down { self.downCauses.clearCheckFailure() }
+        self.healthState = Self.healthState(former: former, rules: rules, isAdded: former != nil || joinedAt != nil)
+        if self.healthState?.state != .down { self.downCauses.clearCheckFailure() }
         if !rules.canEject {
             self.ejection = nil
             self.downCauses.clearEjection()
@@ -87,20 +87,22 @@ package struct SupervisedBackend: Sendable {
         self.lastRequestTotals = self.shared.load.totals
     }
 
-    private static func verdict(former: SupervisedBackend?, rules: PoolContext, isAdded: Bool) -> ClusterHealthState? {
+    private static func healthState(former: SupervisedBackend?, rules: PoolContext, isAdded: Bool)
+        -> ClusterHealthState?
+    {
         guard let check = rules.check else { return nil }
         let timing = ClusterHealthState.Timing(interval: check.interval, timeout: check.timeout)
-        if rules.isSameCheck, var verdict = former?.verdict {
+        if rules.isHealthCheckKindUnchanged, var verdict = former?.healthState {
             verdict.timing = timing
             return verdict
         }
         // A backend that was in use keeps serving until the new check marks it down.
-        let wasInUse = former.map { $0.isUsable || $0.keepsSessions } ?? false
+        let wasInUse = former.map { $0.isUsable || $0.keepsStickySessions } ?? false
         return ClusterHealthState(
             nodeName: rules.nodeName,
             timing: timing,
             state: wasInUse ? .up : .unchecked,
-            isAdded: isAdded,
+            isAddedAtRuntime: isAdded,
             now: rules.now
         )
     }
@@ -121,19 +123,19 @@ extension SupervisedBackend {
     /// Whether the backend fails its health checks.
     ///
     /// Draining and ejection do not count as down.
-    var isDown: Bool { self.verdict?.state == .down }
+    var isDown: Bool { self.healthState?.state == .down }
 
     /// Whether other members report the backend as down and at most one local check has confirmed it.
-    var isUnverifiedDown: Bool { self.verdict?.isDownOnlyByPeers ?? false }
+    var isDownOnlyByPeers: Bool { self.healthState?.isDownOnlyByPeers ?? false }
 
     /// Whether only other members report the backend as up, as at startup.
     ///
     /// This node may be unable to reach it.
-    var isUnverifiedUp: Bool { self.verdict.map { $0.state == .up && !$0.wasReachedLocally } ?? false }
+    var isUpOnlyByPeers: Bool { self.healthState.map { $0.state == .up && !$0.wasReachedLocally } ?? false }
 
     var condition: BackendCondition {
         BackendCondition(
-            check: self.verdict?.state,
+            healthCheckState: self.healthState?.state,
             isEjected: self.isEjected,
             isDraining: self.overrides.isDraining,
             isUnresolved: self.isUnresolved
@@ -143,13 +145,13 @@ extension SupervisedBackend {
     /// When the backend came up, or nil if no member saw that.
     ///
     /// Without health checks, this is when it was added to the pool.
-    var upSince: Duration? { self.verdict.map(\.upSince) ?? self.joinedAt }
+    var upSince: Duration? { self.healthState.map(\.upSince) ?? self.joinedAt }
 
     /// Whether the backend may serve without being up if no other backend can.
     var isUsableAsLastResort: Bool {
         switch self.state {
         case .ejected: true
-        case .down: self.isUnverifiedDown || self.isOverloaded
+        case .down: self.isDownOnlyByPeers || self.isOverloaded
         // A newly added backend is awaiting its first check.
         case .unchecked: self.joinedAt != nil
         case .up, .draining: false
@@ -160,7 +162,7 @@ extension SupervisedBackend {
     /// traffic.
     ///
     /// At startup, checks finish in random order, and a standby database must not receive writes by accident.
-    func takesPrecedence(tier: Int) -> Bool {
+    func servesUncheckedBeforeBackup(tier: Int) -> Bool {
         self.state == .unchecked && self.joinedAt == nil && self.configured.backup < tier
     }
 
@@ -173,20 +175,20 @@ extension SupervisedBackend {
 
     /// Compares a finished health check with the outcome of the requests since the previous one.
     mutating func checkEnded(timeout: OverloadDetector.Timeout?, now: Duration) {
-        self.collectSuccess(now: now)
+        self.recordRequestSuccesses(now: now)
         self.overloadDetector.checkEnded(timeout: timeout, failedRequests: self.shared.takeFailedRequests())
     }
 
-    private mutating func collectSuccess(now: Duration) {
-        guard self.verdict != nil, self.shared.failureStreak.takeSuccess() else { return }
-        self.verdict?.recordRequestSuccess(now: now)
+    private mutating func recordRequestSuccesses(now: Duration) {
+        guard self.healthState != nil, self.shared.failureStreak.takeSuccess() else { return }
+        self.healthState?.recordRequestSuccess(now: now)
         self.overloadDetector.requestSucceeded()
     }
 
     /// The time of the backend's next timer-driven change, if any.
-    func nextEvent(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
-        let step = slowStart?.nextStep(upSince: self.rampStart, now: now)
-        return .earlier(self.ejection?.until, .earlier(self.verdict?.nextTickAt, step))
+    func nextTimerDeadline(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
+        let step = slowStart?.nextStep(upSince: self.slowStartBeganAt, now: now)
+        return .earlier(self.ejection?.ejectedUntil, .earlier(self.healthState?.nextEvaluationAt, step))
     }
 
     /// Returns the backend's entry for the load balancing table.
@@ -198,9 +200,9 @@ extension SupervisedBackend {
             load: self.shared.load,
             maxConnections: self.configured.maxConnections,
             share: Float(slowStartFactor) * self.successFactor.factor,
-            isNear: isNear
+            isInLocalZone: isNear
         )
-        choice.keepsSessions = self.keepsSessions
+        choice.servesStickySessions = self.keepsStickySessions
         choice.backupTier = self.configured.backup
         return choice
     }
@@ -211,7 +213,7 @@ extension SupervisedBackend {
         let failed = lastRequestTotals.failureCount &- self.lastRequestTotals.failureCount
         let ended = lastRequestTotals.completedCount &- self.lastRequestTotals.completedCount
         self.lastRequestTotals = lastRequestTotals
-        return self.successFactor.tick(successes: ended - failed, failures: failed)
+        return self.successFactor.recordInterval(successes: ended - failed, failures: failed)
     }
 
     /// Whether requests are in flight or have finished since the last success rate update.
@@ -224,13 +226,13 @@ extension SupervisedBackend {
     }
 
     /// Applies an event to the backend's health state; returns nil if the pool has no health check.
-    mutating func updateVerdict(
+    mutating func updateHealthState(
         now: Duration,
         _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
     ) -> ClusterHealthState.Change? {
         // Record successful requests before any event that could mark the backend down.
-        self.collectSuccess(now: now)
-        return self.verdict?.apply(event, now: now)
+        self.recordRequestSuccesses(now: now)
+        return self.healthState?.apply(event, now: now)
     }
 }
 

@@ -38,29 +38,29 @@ package struct StickySession {
     }
 
     /// The index of the backend named by a valid cookie.
-    package var backend: Int?
+    package var backendIndex: Int?
     /// The indices of the backends that the cookie's configured backend has since expanded to, now that it has several
     /// addresses.
-    package var entryBackends: [Int] = []
+    package var expandedBackendIndices: [Int] = []
     /// When Apus issued the cookie, in Unix seconds.
     var issuedAt: UInt32 = 0
     package var result = Result.new
     /// The hash key that selects the same fallback backend on every node.
     ///
     /// Nil leaves the choice to the pool's algorithm.
-    package var fallbackKey: UInt64?
+    package var fallbackHashKey: UInt64?
     /// Whether the request has a sticky cookie, valid or not, that must be stripped.
     package var hasCookie = false
     /// Whether the cookie should be reissued before it expires.
     package var needsRenewal = false
     /// Whether other nodes know the cookie's backend, so the client keeps the cookie although another backend serves
     /// it.
-    package var isKnownElsewhere = false
+    package var isBackendKnownToOtherNodes = false
 
     /// Returns a hash that distinguishes sessions of one backend.
     ///
     /// Their cookies differ only by issue time, so the client address is included.
-    package func key(of client: RequestClient) -> UInt64 {
+    package func sessionHash(of client: RequestClient) -> UInt64 {
         let values = (client.address?.high ?? 0, client.address?.low ?? 0, UInt64(issuedAt))
         return withUnsafeBytes(of: values) { XXH64.hash($0) }
     }

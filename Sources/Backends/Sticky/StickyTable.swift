@@ -10,17 +10,17 @@ package final class StickyTable: Sendable {
     /// The maximum number of same-named cookies examined.
     ///
     /// Other hosts of the domain may have set some too.
-    private static let maxCandidates = 4
+    private static let maxCookiesExamined = 4
     /// The maximum number of removed backends' tags that are remembered.
     private static let maxRemovedTags = 1_024
     /// The time within which all nodes of a cluster learn of a new backend.
-    private static let propagationSeconds: UInt32 = 60
+    private static let backendPropagationSeconds: UInt32 = 60
 
     let kind: StickySettings.Kind
-    package let name: [UInt8]
+    package let cookieName: [UInt8]
     /// Hashes of the backend names, used to choose a fallback backend.
-    package let nameHashes: [UInt64]
-    private let keys: [StickyKey]
+    package let backendNameHashes: [UInt64]
+    private let signingKeys: [StickyKey]
     /// For each cookie signing key, a map from a backend's cookie tag to its index.
     private let backendIndexByTag: [[StickyKey.Tag: Int]]
     /// For each cookie signing key, a map from a configured backend's cookie tag to the indices of the backends it
@@ -32,11 +32,11 @@ package final class StickyTable: Sendable {
     private let tagsByName: [String: [StickyKey.Tag]]
     /// The tags of removed backends.
     private let removedTags: Set<StickyKey.Tag>
-    private let ring: KeyRing
+    private let keyRing: KeyRing
     /// Whether other nodes have the pool too, and may know of backends sooner.
     private let isClustered: Bool
     /// The cookie's lifetime in seconds, or nil for a session cookie.
-    private let lifetime: UInt32?
+    private let cookieLifetime: UInt32?
     private let attributes: Attributes
     /// The cookie's domain, where it depends on the request; nil otherwise.
     private let domain: CompiledTemplate?
@@ -54,7 +54,7 @@ package final class StickyTable: Sendable {
         _ sticky: StickySettings,
         pool: String,
         backendIndexByTag: [Pool.Backend],
-        ring: KeyRing,
+        keyRing: KeyRing,
         isClustered: Bool = false,
         previous: StickyTable? = nil
     ) {
@@ -63,21 +63,21 @@ package final class StickyTable: Sendable {
         switch sticky.kind {
         case .cookie(let cookie):
             name = cookie.name
-            self.lifetime = cookie.ttl.map { UInt32(clamping: $0.nanoseconds / 1_000_000_000) }
+            self.cookieLifetime = cookie.ttl.map { UInt32(clamping: $0.nanoseconds / 1_000_000_000) }
             self.domain = cookie.domain.flatMap { CompiledTemplate($0, for: .text) }
             self.attributes = Self.attributes(cookie)
         case .appCookie(let application):
             name = application
-            self.lifetime = nil
+            self.cookieLifetime = nil
             self.attributes = Attributes(secure: [], plain: [])
             self.domain = nil
         }
-        self.name = Array(name.utf8)
-        let keys = ring.keys.map { StickyKey(secret: $0.secret, pool: pool, cookie: name) }
-        self.keys = keys
-        self.ring = ring
+        self.cookieName = Array(name.utf8)
+        let keys = keyRing.keys.map { StickyKey(secret: $0.secret, pool: pool, cookie: name) }
+        self.signingKeys = keys
+        self.keyRing = keyRing
         self.isClustered = isClustered
-        let before = previous?.ring == ring && previous?.name == self.name ? previous : nil
+        let before = previous?.keyRing == keyRing && previous?.cookieName == self.cookieName ? previous : nil
         let tags = backendIndexByTag.map { backend in
             before?.tagsByName[backend.name] ?? keys.map { $0.tag(of: backend.name) }
         }
@@ -98,7 +98,7 @@ package final class StickyTable: Sendable {
         let removedTags = (before?.removedTags ?? []).union(left).subtracting(tags.joined())
         self.removedTags =
             removedTags.count <= Self.maxRemovedTags ? removedTags : Set(left.prefix(Self.maxRemovedTags))
-        self.nameHashes = backendIndexByTag.map { backend in
+        self.backendNameHashes = backendIndexByTag.map { backend in
             Array(backend.name.utf8).withUnsafeBytes { XXH64.hash($0) }
         }
     }
@@ -123,16 +123,16 @@ package final class StickyTable: Sendable {
     /// Reads the session from a request's cookies.
     ///
     /// `now` is in Unix seconds.
-    package func read(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer, now: UInt32) -> StickySession {
+    package func readSession(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer, now: UInt32) -> StickySession {
         var session = StickySession()
         var candidates = 0
-        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
             var pairs = CookiePairs(parser.header(index).value.slice(of: bytes))
             while let pair = pairs.next() {
-                guard self.name.withUnsafeBytes({ pair.hasName($0) }) else { continue }
+                guard self.cookieName.withUnsafeBytes({ pair.hasName($0) }) else { continue }
                 session.hasCookie = true
                 candidates += 1
-                guard candidates <= Self.maxCandidates, session.backend == nil else { continue }
+                guard candidates <= Self.maxCookiesExamined, session.backendIndex == nil else { continue }
                 self.readCookie(at: pair.value, now: now, &session)
             }
         }
@@ -145,7 +145,7 @@ package final class StickyTable: Sendable {
             self.readProxyCookie(value, now: now, &session)
         } else {
             if session.result == .new, !value.isEmpty {
-                session.fallbackKey = StickyCookieTag.withoutTag(value) { XXH64.hash($0) }
+                session.fallbackHashKey = StickyCookieTag.withoutTag(value) { XXH64.hash($0) }
             }
             guard let token = StickyCookieTag.token(of: value), let bytes = Base64.decode(token, as: .url) else {
                 return
@@ -157,39 +157,39 @@ package final class StickyTable: Sendable {
     private func readProxyCookie(_ value: UnsafeRawBufferPointer, now: UInt32, _ session: inout StickySession) {
         if session.result == .new { session.result = .invalid }
         guard value.count == StickyKey.encodedLength, let sealed = Base64.decode(value, as: .url) else { return }
-        for (index, key) in self.keys.enumerated() {
+        for (index, key) in self.signingKeys.enumerated() {
             guard let content = key.open(sealed) else { continue }
             // Another node's clock may be ahead.
             let age = now > content.issuedAt ? now - content.issuedAt : 0
             session.issuedAt = content.issuedAt
-            if let lifetime = self.lifetime {
+            if let lifetime = self.cookieLifetime {
                 guard age <= lifetime else { return }
                 session.needsRenewal = age >= lifetime / 2
             }
             if index > 0 { session.needsRenewal = true }
-            self.resolve(content.tag, &session, keys: index...index)
+            self.resolve(content.tag, &session, signingKeys: index...index)
             let mayBeNewBackend =
-                self.isClustered && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
+                self.isClustered && age < Self.backendPropagationSeconds && !self.removedTags.contains(content.tag)
             if session.result == .removed, mayBeNewBackend {
-                session.isKnownElsewhere = true
+                session.isBackendKnownToOtherNodes = true
                 // Hash the cookie's tag, so that all nodes that do not know its backend pick the same fallback backend.
-                session.fallbackKey = content.tag.bytes.withUnsafeBytes { XXH64.hash($0) }
+                session.fallbackHashKey = content.tag.bytes.withUnsafeBytes { XXH64.hash($0) }
             }
             return
         }
     }
 
     /// Looks up the backend for a tag and records the result in `session`.
-    private func resolve(_ tag: StickyKey.Tag, _ session: inout StickySession, keys: ClosedRange<Int>? = nil) {
-        for index in keys ?? 0...(self.keys.count - 1) {
+    private func resolve(_ tag: StickyKey.Tag, _ session: inout StickySession, signingKeys: ClosedRange<Int>? = nil) {
+        for index in signingKeys ?? 0...(self.signingKeys.count - 1) {
             guard let backend = self.backendIndexByTag[index][tag] else { continue }
-            session.backend = backend
+            session.backendIndex = backend
             session.result = .kept
             return
         }
-        for index in keys ?? 0...(self.keys.count - 1) {
+        for index in signingKeys ?? 0...(self.signingKeys.count - 1) {
             guard let entry = self.entryBackendsByTag[index][tag] else { continue }
-            session.entryBackends = entry
+            session.expandedBackendIndices = entry
             session.result = .kept
             return
         }
@@ -203,7 +203,8 @@ package final class StickyTable: Sendable {
     /// Rendezvous hashing keeps a session on the same backend for as long as that backend exists.
     package func chooseBackend(of entry: [Int], key: UInt64) -> Int? {
         entry.max { one, other in
-            (key ^ self.nameHashes[one]) &* Self.hashMultiplier < (key ^ self.nameHashes[other]) &* Self.hashMultiplier
+            (key ^ self.backendNameHashes[one]) &* Self.hashMultiplier < (key ^ self.backendNameHashes[other])
+                &* Self.hashMultiplier
         }
     }
 
@@ -229,9 +230,10 @@ package final class StickyTable: Sendable {
     ///
     /// `domain` comes from ``domain(for:)``.
     package func responseHeaders(backend: Int, now: UInt32, isSecure: Bool, domain: [UInt8] = []) -> [UInt8] {
-        let sealed = self.keys[0].seal(StickyKey.Content(tag: self.tags[backend][0], issuedAt: now))
+        let sealed = self.signingKeys[0].seal(StickyKey.Content(tag: self.tags[backend][0], issuedAt: now))
         let attributes = isSecure ? self.attributes.secure : self.attributes.plain
-        return Array("Set-Cookie: ".utf8) + self.name + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url) + domain
+        return Array("Set-Cookie: ".utf8) + self.cookieName + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url)
+            + domain
             + attributes + Array("Cache-Control: private\r\n".utf8)
     }
 

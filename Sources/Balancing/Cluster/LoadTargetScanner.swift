@@ -24,7 +24,7 @@ struct LoadTargetScanner: Sendable {
     init(slots: [BackendSlot], loadTargets: SharedLoadTargets?) {
         hasLimits = slots.contains { $0.limit != .max && $0.limit != 0 }
         let layout = loadTargets?.layout ?? ZoneTierLayout(isNear: [])
-        tiers = (layout.tiers.first ?? 0..<0, layout.tiers.dropFirst().first ?? 0..<0)
+        tiers = (layout.tierVectorRanges.first ?? 0..<0, layout.tierVectorRanges.dropFirst().first ?? 0..<0)
         blocks = (0..<layout.vectorCount).map { number in
             let indices = layout.indices[number * 8..<number * 8 + 8]
             let lanes: [BackendSlot?] = indices.map { $0 >= 0 && slots[$0].limit > 0 ? slots[$0] : nil }
@@ -45,10 +45,15 @@ struct LoadTargetScanner: Sendable {
     /// Only untried backends with a target and spare capacity count. ``TieBreaker`` derives the tie value from `(rank +
     /// U(0, 1)) / N`. Most blocks cannot win even with a draw of 0, so random numbers are drawn only for the rest. In a
     /// large tier, a pick scans a window of adjacent blocks from a random offset.
-    func least(inFar isFar: Bool, loadTargets: LoadTargetsReader, random: inout FastGenerator, tried: TriedIndices)
+    func least(
+        inRemoteZone isRemoteZone: Bool,
+        loadTargets: LoadTargetsReader,
+        random: inout FastGenerator,
+        tried: TriedIndices
+    )
         -> Int?
     {
-        let numbers = isFar ? tiers.far : tiers.near
+        let numbers = isRemoteZone ? tiers.far : tiers.near
         var best = BestCandidate(
             bits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self)
         )
@@ -90,12 +95,12 @@ struct LoadTargetScanner: Sendable {
                 let entry = loadTargets.block(number)
                 let reciprocals = entry.reciprocalTargets
                 let inFlight = blocks[number].slots.inFlight
-                let loads = Self.float(inFlight) + blocks[number].bias
+                let loads = Self.convertToFloat(inFlight) + blocks[number].bias
                 let ties = entry.tieBreakers
                 // 0 * infinity is not a number (NaN), for which the comparison is false too.
                 guard any((loads + ties) * reciprocals .< found.score) else { continue }
-                let draws = Self.uniform(found.bits, salt: blocks[number].salt) * jitter
-                var scores = (loads + TieBreaker.tie(from: ties, adding: draws)) * reciprocals
+                let draws = Self.uniformSamples(found.bits, salt: blocks[number].salt) * jitter
+                var scores = (loads + TieBreaker.tieBreakValue(from: ties, adding: draws)) * reciprocals
                 if hasLimits { scores.replace(with: .infinity, where: inFlight .>= entry.limits) }
                 if !tried.isEmpty { scores.replace(with: .infinity, where: tried.mask(blocks[number].slots.indices)) }
                 guard any(scores .< found.score) else { continue }
@@ -109,19 +114,19 @@ struct LoadTargetScanner: Sendable {
     ///
     /// Two multiply-shift rounds are needed to give equally loaded backends equal chances.
     @inline(__always)
-    private static func uniform(_ bits: SIMD8<UInt16>, salt: SIMD8<UInt16>) -> SIMD8<Float> {
+    private static func uniformSamples(_ bits: SIMD8<UInt16>, salt: SIMD8<UInt16>) -> SIMD8<Float> {
         var mixed = (bits ^ salt) &* 0x88B5
         mixed ^= mixed &>> 7
         mixed = mixed &* 0xDB2D
         mixed ^= mixed &>> 9
-        return float(SIMD8<Int32>(truncatingIfNeeded: mixed) &+ 1) * 0x1p-16
+        return convertToFloat(SIMD8<Int32>(truncatingIfNeeded: mixed) &+ 1) * 0x1p-16
     }
 
     /// Converts integers from 0 to 2^23 - 1 to floating point: they are put into the lowest bits of the number 2^23.
     ///
     /// The standard library's conversion is a function call when it is used more than once.
     @inline(__always)
-    private static func float(_ whole: SIMD8<Int32>) -> SIMD8<Float> {
+    private static func convertToFloat(_ whole: SIMD8<Int32>) -> SIMD8<Float> {
         unsafeBitCast(whole & 0x7F_FFFF | 0x4B00_0000, to: SIMD8<Float>.self) - 0x1p23
     }
 

@@ -1,4 +1,4 @@
-extension WaterFilling {
+extension ClusterLoadEstimator {
     package struct Member: Sendable, Hashable {
         package var name: String
         /// Whether the member accepts new work.
@@ -24,15 +24,15 @@ struct PeerLoads: Sendable {
         /// When the last report came.
         var receivedAt: Duration?
         /// The share of the member's exchanges that go to backends in this node's zone.
-        var nearShare: Float = 1
+        var localZoneShare: Float = 1
     }
 
     /// The largest accepted count.
     ///
     /// A `Float` represents every integer up to it exactly.
-    private static let maxCount = 1 << 24
+    private static let maxInFlightCount = 1 << 24
     /// The highest request rate per second accepted in a peer's load report.
-    private static let maxRate = 1e9
+    private static let maxArrivalRate = 1e9
 
     private var entries: [Entry] = []
     /// The sum of the latest reported counts at each position, regardless of age.
@@ -56,7 +56,7 @@ struct PeerLoads: Sendable {
     }
 
     /// Drops members that are not alive any more, and adds new ones.
-    mutating func retain(_ live: [WaterFilling.Member]) {
+    mutating func setLiveMembers(_ live: [ClusterLoadEstimator.Member]) {
         entries = live.map { member in
             indicesByName[member.name].map { entries[$0] } ?? Entry(name: member.name)
         }
@@ -78,7 +78,7 @@ struct PeerLoads: Sendable {
 
     /// Replaces a member's report and its contribution to the `remoteInFlight` estimate.
     mutating func receive(
-        _ report: WaterFilling.Report,
+        _ report: ClusterLoadEstimator.Report,
         from member: String,
         now: Duration,
         layout: ZoneTierLayout,
@@ -98,20 +98,22 @@ struct PeerLoads: Sendable {
         }
         for count in report.counts where layout.positions.indices.contains(count.backend) {
             let position = layout.positions[count.backend]
-            entries[slot].counts[position / 8][position % 8] = Float(min(max(0, count.inFlight), Self.maxCount))
+            entries[slot].counts[position / 8][position % 8] = Float(min(max(0, count.inFlight), Self.maxInFlightCount))
         }
         for number in remoteInFlight.indices {
             remoteInFlight[number] += entries[slot].counts[number]
             reportedTotals[number] += entries[slot].counts[number]
         }
-        if let rate = report.arrivalRate, rate >= 0 { entries[slot].arrivalRate = Float(min(rate, Self.maxRate)) }
+        if let rate = report.arrivalRate, rate >= 0 {
+            entries[slot].arrivalRate = Float(min(rate, Self.maxArrivalRate))
+        }
         entries[slot].receivedAt = now
-        entries[slot].nearShare = Self.nearShare(entries[slot].counts, layout: layout)
+        entries[slot].localZoneShare = Self.localZoneShare(entries[slot].counts, layout: layout)
     }
 
-    private static func nearShare(_ counts: [SIMD8<Float>], layout: ZoneTierLayout) -> Float {
-        guard layout.tiers.count > 1 else { return 1 }
-        let sums = layout.tiers.map { vectors in vectors.reduce(Float(0)) { $0 + counts[$1].sum() } }
+    private static func localZoneShare(_ counts: [SIMD8<Float>], layout: ZoneTierLayout) -> Float {
+        guard layout.tierVectorRanges.count > 1 else { return 1 }
+        let sums = layout.tierVectorRanges.map { vectors in vectors.reduce(Float(0)) { $0 + counts[$1].sum() } }
         let total = sums[0] + sums[1]
         return total > 0 ? sums[0] / total : 0.5
     }
@@ -140,8 +142,8 @@ struct PeerLoads: Sendable {
             guard let at = entry.receivedAt else { continue }
             let age = Float(max(.zero, now - at) / .seconds(1))
             let sent = entry.arrivalRate * hold * (1 - exponential(-age / hold))
-            sums.near += sent * entry.nearShare
-            sums.far += sent * (1 - entry.nearShare)
+            sums.near += sent * entry.localZoneShare
+            sums.far += sent * (1 - entry.localZoneShare)
         }
         return sums
     }

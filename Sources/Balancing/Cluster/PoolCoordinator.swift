@@ -1,6 +1,6 @@
 /// Coordinates the balancing of one pool on this node with the other nodes.
 ///
-/// It reads the event loops' counters, lets ``WaterFilling`` compute targets, and publishes them. All its functions
+/// It reads the event loops' counters, lets ``ClusterLoadEstimator`` compute targets, and publishes them. All its functions
 /// are called on one thread, that of the control side:
 ///
 ///     var pool = PoolCoordinator(node: "a", backends: backends)             // for a list of backends and zones
@@ -17,7 +17,7 @@ package struct PoolCoordinator: Sendable {
     /// The targets and limits that this pool's ``PickTable`` reads.
     package let loadTargets: SharedLoadTargets
     /// The estimator that computes each backend's target share from the cluster's load reports.
-    package private(set) var policy: WaterFilling
+    package private(set) var loadEstimator: ClusterLoadEstimator
     private var backends: [PickTable.Backend]
     private var limits: [ClusterConnectionLimit]
     /// Backends that have a `max_connections`.
@@ -38,11 +38,16 @@ package struct PoolCoordinator: Sendable {
     package init(
         node: String,
         backends: [PickTable.Backend],
-        constants: WaterFilling.Constants = WaterFilling.Constants()
+        constants: ClusterLoadEstimator.Constants = ClusterLoadEstimator.Constants()
     ) {
-        let isNear = backends.map(\.isNear)
-        policy = WaterFilling(nodeName: node, backends: backends.map(\.name), isNear: isNear, constants: constants)
-        loadTargets = SharedLoadTargets(policy.layout)
+        let isNear = backends.map(\.isInLocalZone)
+        loadEstimator = ClusterLoadEstimator(
+            nodeName: node,
+            backends: backends.map(\.name),
+            isNear: isNear,
+            constants: constants
+        )
+        loadTargets = SharedLoadTargets(loadEstimator.layout)
         self.backends = backends
         limits = backends.map { _ in ClusterConnectionLimit() }
         localInFlight = backends.map(\.load.inFlight)
@@ -60,7 +65,7 @@ package struct PoolCoordinator: Sendable {
     /// The backends, their order and their ``BackendLoad`` must be unchanged.
     package mutating func setBackends(_ backends: [PickTable.Backend]) {
         self.backends = backends
-        policy.setWeights(backends.map { $0.isUsable ? $0.effectiveWeight : 0 })
+        loadEstimator.setWeights(backends.map { $0.isUsable ? $0.effectiveWeight : 0 })
         limitedBackendIndices = backends.indices.filter { backends[$0].maxConnections != nil }
         for (index, backend) in backends.enumerated() where backend.maxConnections == nil {
             loadTargets.write(limit: .max, of: index)
@@ -75,7 +80,7 @@ package struct PoolCoordinator: Sendable {
     package mutating func inheritState(
         from old: PoolCoordinator,
         indices: [Int?],
-        members: [WaterFilling.Member],
+        members: [ClusterLoadEstimator.Member],
         now: Duration
     ) {
         for (index, oldIndex) in indices.enumerated() {
@@ -84,7 +89,7 @@ package struct PoolCoordinator: Sendable {
                 old.limits[oldIndex], old.localInFlight[oldIndex], old.lastTotals[oldIndex]
             )
         }
-        policy.inheritState(from: old.policy, indices: indices)
+        loadEstimator.inheritState(from: old.loadEstimator, indices: indices)
         // Picks since the last report have not been reported yet.
         picksAtLastReport = totalPicks &- max(0, old.totalPicks &- old.picksAtLastReport)
         hadWork = old.hadWork || !old.isIdle
@@ -100,8 +105,8 @@ package struct PoolCoordinator: Sendable {
     ///
     /// - Returns: Whether a backend's limit rose, so that queued requests should retry.
     @discardableResult
-    package mutating func setMembers(_ members: [WaterFilling.Member]) -> Bool {
-        policy.setMembers(members)
+    package mutating func setMembers(_ members: [ClusterLoadEstimator.Member]) -> Bool {
+        loadEstimator.setMembers(members)
         writeTieBreakers()
         return writeLimits()
     }
@@ -109,16 +114,16 @@ package struct PoolCoordinator: Sendable {
     /// Drops the reports of a restarted member and returns whether a backend's limit rose.
     @discardableResult
     package mutating func dropReports(_ member: String) -> Bool {
-        policy.dropReports(member)
+        loadEstimator.dropReports(member)
         return writeLimits()
     }
 
     /// Applies a member's report and returns whether a backend's limit rose.
     @discardableResult
-    package mutating func receive(_ report: WaterFilling.Report, from member: String, now: Duration) -> Bool {
-        policy.receive(report, from: member, now: now)
+    package mutating func receive(_ report: ClusterLoadEstimator.Report, from member: String, now: Duration) -> Bool {
+        loadEstimator.receive(report, from: member, now: now)
         // Refresh immediately on the first peer report, since it enables cluster-aware balancing.
-        let hasMoreRoom = !policy.isCoordinated && refresh(now: now)
+        let hasMoreRoom = !loadEstimator.isCoordinated && refresh(now: now)
         return writeLimits() || hasMoreRoom
     }
 
@@ -126,16 +131,16 @@ package struct PoolCoordinator: Sendable {
     ///
     /// Call this on every refresh: until all members have rotated, several prefer the same backends.
     package mutating func rotateRanks(wallClockMilliseconds: UInt64) {
-        if policy.rotateRanks(wallClockMilliseconds: wallClockMilliseconds) { writeTieBreakers() }
+        if loadEstimator.rotateRanks(wallClockMilliseconds: wallClockMilliseconds) { writeTieBreakers() }
     }
 
     // MARK: Results
 
     /// Returns this node's report on every backend, and whether a backend's limit rose.
-    package mutating func publish(now: Duration) -> (report: WaterFilling.Report, hasMoreRoom: Bool) {
+    package mutating func publish(now: Duration) -> (report: ClusterLoadEstimator.Report, hasMoreRoom: Bool) {
         readCounters()
         let total = totalPicks
-        let report = policy.publish(own: localInFlight, arrivals: max(0, total &- picksAtLastReport), now: now)
+        let report = loadEstimator.publish(own: localInFlight, arrivals: max(0, total &- picksAtLastReport), now: now)
         picksAtLastReport = total
         for index in limitedBackendIndices { limits[index].recordReported(localInFlight[index]) }
         return (report, writeLimits())
@@ -147,18 +152,18 @@ package struct PoolCoordinator: Sendable {
         readCounters()
         isIdle = !hadWork
         hadWork = false
-        let wasCoordinated = policy.isCoordinated
-        policy.refresh(own: localInFlight, now: now)
-        if policy.isCoordinated {
-            let (targets, left) = (policy.targetVectors, policy.remoteInFlightVectors)
+        let wasCoordinated = loadEstimator.isCoordinated
+        loadEstimator.refresh(own: localInFlight, now: now)
+        if loadEstimator.isCoordinated {
+            let (targets, left) = (loadEstimator.targetVectors, loadEstimator.remoteInFlightVectors)
             for number in targets.indices {
                 // 1 / 0 is infinity, which is the right score for a backend without a share.
                 loadTargets.block(number).writeReciprocals(1 / targets[number])
                 loadTargets.block(number).writePeerInFlight(left[number])
             }
         }
-        loadTargets.write(isCoordinated: policy.isCoordinated, nodeCount: policy.nodeCount)
-        return policy.isCoordinated == wasCoordinated ? false : writeLimits()
+        loadTargets.write(isCoordinated: loadEstimator.isCoordinated, nodeCount: loadEstimator.nodeCount)
+        return loadEstimator.isCoordinated == wasCoordinated ? false : writeLimits()
     }
 
     /// Reads the event loops' counters.
@@ -168,9 +173,9 @@ package struct PoolCoordinator: Sendable {
             let totals = backends[index].load.totals
             let (ended, held) = (
                 totals.completedCount &- lastTotals[index].completedCount,
-                totals.nanoseconds &- lastTotals[index].nanoseconds
+                totals.totalNanoseconds &- lastTotals[index].totalNanoseconds
             )
-            if ended > 0 { policy.recordHold(backend: index, seconds: Double(held) * 1e-9, count: ended) }
+            if ended > 0 { loadEstimator.recordDuration(backend: index, seconds: Double(held) * 1e-9, count: ended) }
             if ended > 0 || localInFlight[index] > 0 { hadWork = true }
             lastTotals[index] = totals
         }
@@ -183,9 +188,9 @@ package struct PoolCoordinator: Sendable {
             guard let max = backends[index].maxConnections else { continue }
             let limit = limits[index].limit(
                 max: max,
-                others: policy.reportedPeerInFlight(index),
-                nodes: policy.nodeCount,
-                isKnown: policy.isCoordinated
+                others: loadEstimator.reportedPeerInFlight(index),
+                nodes: loadEstimator.nodeCount,
+                isKnown: loadEstimator.isCoordinated
             )
             if loadTargets.write(limit: Int32(clamping: limit), of: index) { hasMoreRoom = true }
         }
@@ -193,7 +198,9 @@ package struct PoolCoordinator: Sendable {
     }
 
     private func writeTieBreakers() {
-        let ties = policy.tieBreakRanks.map { TieBreaker.tie(Float($0) / Float(policy.nodeCount)) }
+        let ties = loadEstimator.tieBreakRanks.map {
+            TieBreaker.tieBreakValue(Float($0) / Float(loadEstimator.nodeCount))
+        }
         for (number, vector) in loadTargets.layout.vectors(ties).enumerated() {
             loadTargets.block(number).writeTieBreakers(vector)
         }

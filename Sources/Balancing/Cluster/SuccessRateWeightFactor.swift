@@ -13,7 +13,7 @@ package struct SuccessRateWeightFactor: Sendable, Equatable {
     /// The decay factor applied to the success and failure counts on each update.
     private static let decay: Float = 0.9
     /// The granularity of the weight factor, so that not every failure rebuilds the ``PickTable``.
-    private static let step: Float = 0.05
+    private static let roundingStep: Float = 0.05
 
     private var successes: Float = 0
     private var failures: Float = 0
@@ -22,7 +22,7 @@ package struct SuccessRateWeightFactor: Sendable, Equatable {
 
     /// Records the successes and backend failures of the last 250 ms, and returns whether ``factor`` changed.
     @discardableResult
-    package mutating func tick(successes: Int, failures: Int) -> Bool {
+    package mutating func recordInterval(successes: Int, failures: Int) -> Bool {
         let before = factor
         self.successes = self.successes * Self.decay + Float(max(0, successes))
         self.failures = self.failures * Self.decay + Float(max(0, failures))
@@ -32,6 +32,6 @@ package struct SuccessRateWeightFactor: Sendable, Equatable {
     /// The multiplier, from 0.05 to 1 in steps of 0.05.
     package var factor: Float {
         let rate = (successes + Self.priorSuccesses) / (successes + failures + Self.priorSuccesses)
-        return max(Self.minimum, (rate * rate / Self.step).rounded() * Self.step)
+        return max(Self.minimum, (rate * rate / Self.roundingStep).rounded() * Self.roundingStep)
     }
 }

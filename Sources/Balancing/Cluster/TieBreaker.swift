@@ -6,11 +6,11 @@
 /// division. It is monotonic, so among equal targets the order of `u` decides.
 enum TieBreaker {
     /// Maps a uniform random value from 0 to 1 to the tie-breaker that is added to a backend's in-flight count.
-    static func tie(_ uniform: Float) -> Float { uniform / (3 - 2 * uniform) }
+    static func tieBreakValue(_ uniform: Float) -> Float { uniform / (3 - 2 * uniform) }
 
     /// Computes the tie value for `u + added` from the one for `u`.
     @inline(__always)
-    static func tie(from tie: SIMD8<Float>, adding added: SIMD8<Float>) -> SIMD8<Float> {
+    static func tieBreakValue(from tie: SIMD8<Float>, adding added: SIMD8<Float>) -> SIMD8<Float> {
         let rise = added * (1 + 2 * tie)
         return (3 * tie + rise) / (3 - 2 * rise)
     }

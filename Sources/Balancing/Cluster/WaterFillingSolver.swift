@@ -15,7 +15,7 @@ enum WaterFillingSolver {
     ///   - weights: The non-negative weights. A weight of 0 gets nothing.
     ///   - vectors: The range of vectors to consider.
     /// - Returns: The level, or 0 if all weights are 0.
-    static func level(
+    static func fillLevel(
         mass: Float,
         held: [SIMD8<Float>],
         weights: [SIMD8<Float>],

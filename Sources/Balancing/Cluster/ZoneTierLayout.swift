@@ -8,7 +8,7 @@ struct ZoneTierLayout: Sendable, Equatable {
     /// The configured index at each position, or -1 for padding.
     let indices: [Int]
     /// The range of SIMD vectors for the local-zone backends and, if there are any, for the remote-zone backends.
-    let tiers: [Range<Int>]
+    let tierVectorRanges: [Range<Int>]
 
     /// Creates a layout from whether each backend, in configured order, is in the near tier.
     init(isNear: [Bool]) {
@@ -16,19 +16,19 @@ struct ZoneTierLayout: Sendable, Equatable {
         let far = isNear.indices.filter { !isNear[$0] }
         var positions = [Int](repeating: 0, count: isNear.count)
         var indices: [Int] = []
-        var tiers: [Range<Int>] = []
-        for tier in [near, far] where !tier.isEmpty || (tiers.isEmpty && isNear.isEmpty) {
+        var tierVectorRanges: [Range<Int>] = []
+        for tier in [near, far] where !tier.isEmpty || (tierVectorRanges.isEmpty && isNear.isEmpty) {
             let start = indices.count / 8
             for index in tier {
                 positions[index] = indices.count
                 indices.append(index)
             }
             while indices.count % 8 != 0 { indices.append(-1) }
-            tiers.append(start..<indices.count / 8)
+            tierVectorRanges.append(start..<indices.count / 8)
         }
         self.positions = positions
         self.indices = indices
-        self.tiers = tiers
+        self.tierVectorRanges = tierVectorRanges
     }
 
     var vectorCount: Int { indices.count / 8 }

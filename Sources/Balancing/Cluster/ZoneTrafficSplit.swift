@@ -7,12 +7,12 @@
 package struct ZoneTrafficSplit: Sendable, Equatable {
     /// Envoy's overprovisioning factor: the local zone's usable share of weight is multiplied by it before traffic
     /// spills to other zones.
-    package static let overprovisioning: Float = 1.4
+    package static let overprovisioningFactor: Float = 1.4
 
     /// Returns ``PickTable/Backend/isInLocalZone`` for each backend zone.
     ///
     /// All backends count as local if the node's zone is nil, empty or has no backend.
-    package static func isNear(zones: [String?], localZone: String?) -> [Bool] {
+    package static func localZoneFlags(zones: [String?], localZone: String?) -> [Bool] {
         guard let localZone, !localZone.isEmpty, zones.contains(localZone) else { return zones.map { _ in true } }
         return zones.map { $0 == localZone }
     }
@@ -26,13 +26,13 @@ package struct ZoneTrafficSplit: Sendable, Equatable {
         var hasFar = false
         for backend in backends {
             let effective = backend.isUsable ? backend.effectiveWeight : 0
-            if backend.isNear {
+            if backend.isInLocalZone {
                 total += Float(backend.weight)
                 usable += effective
             } else if effective > 0 {
                 hasFar = true
             }
         }
-        localZoneShare = !hasFar ? 1 : total > 0 ? min(1, Self.overprovisioning * usable / total) : 0
+        localZoneShare = !hasFar ? 1 : total > 0 ? min(1, Self.overprovisioningFactor * usable / total) : 0
     }
 }

@@ -20,10 +20,10 @@ extension IPAddress {
     }
 
     /// The form used in headers and logs; IPv6 is compressed and has no brackets.
-    package var text: String { self.isIPv4 ? Self.formatIPv4(self.v4) : Self.formatIPv6(self.groups) }
+    package var text: String { self.isIPv4 ? Self.formatIPv4(self.v4) : Self.formatIPv6(self.ipv6Groups) }
 
     /// The address in IPv6 notation, with IPv4 in its mapped form.
-    package var mappedText: String { self.isIPv4 ? "::ffff:\(self.text)" : self.text }
+    package var ipv6MappedText: String { self.isIPv4 ? "::ffff:\(self.text)" : self.text }
 
     // MARK: Writing
 
@@ -46,7 +46,7 @@ extension IPAddress {
         }
     }
 
-    private var groups: [UInt16] {
+    private var ipv6Groups: [UInt16] {
         [self.high, self.low].flatMap { half in (0..<4).map { UInt16(truncatingIfNeeded: half >> (48 - 16 * $0)) } }
     }
 

@@ -9,7 +9,7 @@ package struct IPAddress: Hashable, Sendable, BitwiseCopyable {
     package let low: UInt64
 
     /// The low half of the IPv4-mapped prefix `::ffff:0.0.0.0`.
-    private static let mappedLow: UInt64 = 0xFFFF << 32
+    private static let ipv4MappedPrefixLowBits: UInt64 = 0xFFFF << 32
 
     package init(high: UInt64, low: UInt64) {
         self.high = high
@@ -18,7 +18,7 @@ package struct IPAddress: Hashable, Sendable, BitwiseCopyable {
 
     /// An IPv4 address, its first octet in the highest bits.
     package init(v4: UInt32) {
-        self.init(high: 0, low: Self.mappedLow | UInt64(v4))
+        self.init(high: 0, low: Self.ipv4MappedPrefixLowBits | UInt64(v4))
     }
 
     /// Creates an address from 4 or 16 bytes in network order; nil for any other length.

@@ -39,12 +39,14 @@ package struct ScopedAddress: Hashable, Sendable, CustomStringConvertible {
             return nil
         }
         let zone = parts.count == 2 ? String(parts[1]) : ""
-        guard parts.count == 1 || address.high >> 54 == 0xFE80 >> 6 && Self.isInterface(zone) else { return nil }
+        guard parts.count == 1 || address.high >> 54 == 0xFE80 >> 6 && Self.isValidInterfaceName(zone) else {
+            return nil
+        }
         self.init(address, isIPv6: true, zone: zone)
     }
 
     /// Whether a text can name an interface: on Linux these names have 1 to 15 bytes.
-    private static func isInterface(_ text: String) -> Bool {
+    private static func isValidInterfaceName(_ text: String) -> Bool {
         (1...15).contains(text.utf8.count)
             && text.utf8.allSatisfy { byte in
                 switch byte {
@@ -61,7 +63,7 @@ package struct ScopedAddress: Hashable, Sendable, CustomStringConvertible {
 
     /// The canonical text form.
     package var text: String {
-        let text = self.isIPv6 ? self.address.mappedText : self.address.text
+        let text = self.isIPv6 ? self.address.ipv6MappedText : self.address.text
         return self.zone.isEmpty ? text : "\(text)%\(self.zone)"
     }
 

@@ -11,7 +11,7 @@ package struct FileContents: Sendable {
     /// Milliseconds to wait for a process that opens a pipe for writing.
     package static let writerTimeout: CInt = 2_000
     /// Milliseconds to wait for data on an open pipe; long, because the writer may prompt for a password first.
-    private static let idleTimeout: CInt = 60_000
+    private static let pipeReadTimeout: CInt = 60_000
 
     /// Reads a file, blocking.
     ///
@@ -58,13 +58,15 @@ package struct FileContents: Sendable {
             let count = Glibc.read(descriptor, &chunk, chunk.count)
             if count < 0, errno == EINTR { continue }
             if count < 0, errno == EAGAIN {
-                guard self.wait(for: descriptor, milliseconds: self.idleTimeout) else { throw .pipeWithoutWriter }
+                guard self.waitUntilReadable(for: descriptor, milliseconds: self.pipeReadTimeout) else {
+                    throw .pipeWithoutWriter
+                }
                 continue
             }
             guard count >= 0 else { throw .system(errno) }
             if count == 0, let timeout = missingWriter {
                 missingWriter = nil
-                guard self.wait(for: descriptor, milliseconds: timeout) else { throw .pipeWithoutWriter }
+                guard self.waitUntilReadable(for: descriptor, milliseconds: timeout) else { throw .pipeWithoutWriter }
                 continue
             }
             if count == 0 { break }
@@ -75,7 +77,7 @@ package struct FileContents: Sendable {
     }
 
     /// Waits for data or EOF; returns false on timeout.
-    private static func wait(for descriptor: CInt, milliseconds: CInt) -> Bool {
+    private static func waitUntilReadable(for descriptor: CInt, milliseconds: CInt) -> Bool {
         var wanted = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         return poll(&wanted, 1, milliseconds) != 0
     }

@@ -6,7 +6,7 @@ package struct FileStamp: Equatable, Sendable {
     private let inode: ino_t
     private let size: off_t
     /// The seconds and nanoseconds of mtime and ctime.
-    private let times: [Int]
+    private let modificationAndChangeTimes: [Int]
     package let isWorldReadable: Bool
 
     /// Reads the metadata at a path, following symlinks; nil if the file does not exist.
@@ -20,7 +20,7 @@ package struct FileStamp: Equatable, Sendable {
         self.device = status.st_dev
         self.inode = status.st_ino
         self.size = status.st_size
-        self.times = [status.st_mtim, status.st_ctim].flatMap { [$0.tv_sec, $0.tv_nsec] }
+        self.modificationAndChangeTimes = [status.st_mtim, status.st_ctim].flatMap { [$0.tv_sec, $0.tv_nsec] }
         self.isWorldReadable = status.st_mode & S_IROTH != 0
     }
 
@@ -28,6 +28,6 @@ package struct FileStamp: Equatable, Sendable {
     package var isRecentlyModified: Bool {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
-        return (now.tv_sec - 1...now.tv_sec + 1).contains(self.times[0])
+        return (now.tv_sec - 1...now.tv_sec + 1).contains(self.modificationAndChangeTimes[0])
     }
 }

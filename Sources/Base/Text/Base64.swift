@@ -7,12 +7,12 @@ package enum Base64 {
         case url
     }
 
-    private static let digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-    private static let urlDigits = Array(digits.dropLast(2)) + Array("-_".utf8)
+    private static let standardAlphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
+    private static let urlAlphabet = Array(standardAlphabet.dropLast(2)) + Array("-_".utf8)
     private static let padding = UInt8(ascii: "=")
 
     package static func encode(_ bytes: [UInt8], as form: Form = .padded) -> [UInt8] {
-        let digits = form == .url ? self.urlDigits : self.digits
+        let digits = form == .url ? self.urlAlphabet : self.standardAlphabet
         var text: [UInt8] = []
         text.reserveCapacity((bytes.count + 2) / 3 * 4)
         var (bits, count) = (UInt32(0), UInt32(0))
@@ -58,7 +58,7 @@ package enum Base64 {
         return self.decode(digits, as: .url)
     }
 
-    package static func isURLDigit(_ byte: UInt8) -> Bool { self.value(of: byte, as: .url) != nil }
+    package static func isInURLAlphabet(_ byte: UInt8) -> Bool { self.value(of: byte, as: .url) != nil }
 
     private static func decodeDigits(_ text: UnsafeRawBufferPointer, as form: Form) -> [UInt8]? {
         var bytes: [UInt8] = []

@@ -52,7 +52,7 @@ package struct WallClock {
     /// Seconds since 1970, clamped to 32 bits.
     package static var seconds: UInt32 { UInt32(clamping: Self.milliseconds / 1_000) }
 
-    private static let days = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"]
+    private static let weekdayNames = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"]
     private static let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
 
     private mutating func format(_ second: time_t) {
@@ -67,7 +67,7 @@ package struct WallClock {
         let clock = "\(digits(parts.tm_hour)):\(digits(parts.tm_min)):\(digits(parts.tm_sec))"
         let day = digits(parts.tm_mday)
         let year = digits(parts.tm_year + 1_900, 4)
-        let weekday = Self.days[Int(parts.tm_wday)]
+        let weekday = Self.weekdayNames[Int(parts.tm_wday)]
         let month = Self.months[Int(parts.tm_mon)]
         self.httpDate = "\(weekday), \(day) \(month) \(year) \(clock) GMT"
         self.commonLogTimestamp = "\(day)/\(month)/\(year):\(clock) +0000"

@@ -79,20 +79,20 @@ enum ACMERequestSigner {
     }
 
     /// Creates the external account binding JWS by signing the ACME account's public key with the CA-provided HMAC key.
-    static func binding(_ binding: ACMEAccountKey.ExternalBinding, of key: SigningKey, to url: String)
+    static func externalAccountBindingJWS(_ binding: ACMEAccountKey.ExternalBinding, of key: SigningKey, to url: String)
         -> ExternalAccountBindingJWS
     {
         let code = HMACSHA256(key: binding.key)
         let header = Header(alg: "HS256", kid: binding.keyID, url: url)
-        let parts = parts(CanonicalJSON.encode(JSONWebKey(key)), header) { code.authenticationCode(of: $0) }
+        let parts = makeJWS(CanonicalJSON.encode(JSONWebKey(key)), header) { code.authenticationCode(of: $0) }
         return ExternalAccountBindingJWS(payload: parts.payload, protected: parts.protected, signature: parts.signature)
     }
 
     private static func signedBody(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> [UInt8] {
-        CanonicalJSON.encode(parts(payload, header, sign: sign))
+        CanonicalJSON.encode(makeJWS(payload, header, sign: sign))
     }
 
-    private static func parts(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> Message {
+    private static func makeJWS(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> Message {
         let (header, payload) = (
             Base64.text(of: CanonicalJSON.encode(header), as: .url), Base64.text(of: payload, as: .url)
         )

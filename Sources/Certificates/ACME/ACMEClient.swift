@@ -7,7 +7,7 @@ struct ACMEClient: Sendable {
     /// The maximum response size in bytes.
     ///
     /// A certificate chain needs a few thousand.
-    private static let maxSize = 1 << 20
+    private static let maxResponseSize = 1 << 20
     private static let timeout = Duration.seconds(30)
     /// The polling interval for renewal information if the server sends no `Retry-After`.
     private static let renewalInfoInterval = Duration.seconds(6 * 3_600)
@@ -31,12 +31,12 @@ struct ACMEClient: Sendable {
                 headers: request.method == .post ? [("Content-Type", "application/jose+json")] : [],
                 body: request.body,
                 timeout: Self.timeout,
-                maxSize: Self.maxSize,
+                maxSize: Self.maxResponseSize,
                 // A nonce is accepted once only, so a request that is sent again cannot take effect twice.
                 isRetryable: true
             )
         )
-        let time = response["date"].flatMap { Timestamp.http($0) }
+        let time = response["date"].flatMap { Timestamp.parseHTTPDate($0) }
         return (
             ACMEOrderMachine.Response(
                 status: response.status,
@@ -44,14 +44,16 @@ struct ACMEClient: Sendable {
                 nonce: response["replay-nonce"],
                 location: response["location"].map { Self.absoluteURL($0, from: address) },
                 retryAfter: response["retry-after"].flatMap { Self.parseRetryAfter($0, now: time) },
-                alternates: response.headers.filter { $0.name == "link" }.flatMap { Self.alternates($0.value) }
-                    .map { Self.absoluteURL($0, from: address) }
+                alternateChainURLs: response.headers.filter { $0.name == "link" }.flatMap {
+                    Self.alternateChainURLs($0.value)
+                }
+                .map { Self.absoluteURL($0, from: address) }
             ), time
         )
     }
 
     /// Returns the `rel="alternate"` URLs of a `Link` header (RFC 8288).
-    static func alternates(_ header: String) -> [String] {
+    static func alternateChainURLs(_ header: String) -> [String] {
         header.split(separator: "<").compactMap { link in
             let parts = link.split(separator: ">", maxSplits: 1)
             guard parts.count == 2 else { return nil }
@@ -72,7 +74,7 @@ struct ACMEClient: Sendable {
     /// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110 section 10.2.3).
     private static func parseRetryAfter(_ text: String, now: Int?) -> Duration? {
         if let seconds = Int(text), (0...10_000_000).contains(seconds) { return .seconds(seconds) }
-        guard let moment = Timestamp.http(text), let now else { return nil }
+        guard let moment = Timestamp.parseHTTPDate(text), let now else { return nil }
         return .seconds(max(0, moment - now))
     }
 
@@ -108,7 +110,7 @@ struct ACMEServerContext: Sendable {
     /// Returns the context for a configuration, reusing `current` if its settings, files and client are still valid.
     ///
     /// Runs on the thread pool, since it reads files.
-    static func find(
+    static func reuseOrCreate(
         _ section: ACMESettings,
         after current: ACMEServerContext?,
         on eventLoop: any EventLoop

@@ -121,7 +121,7 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
     private enum CodingKeys: String, CodingKey { case type, detail, instance, subproblems }
 
     /// Parses an error response body; returns nil if it is not a problem document, such as a proxy's error page.
-    static func read(_ body: [UInt8]) -> Self? {
+    static func parse(_ body: [UInt8]) -> Self? {
         guard let problem = CanonicalJSON.decode(Self.self, from: body), problem.type != nil || problem.detail != nil
         else {
             return nil
@@ -180,8 +180,8 @@ struct RenewalWindow: Sendable, Equatable {
     /// Parses a renewal information response; returns nil if it is invalid.
     init?(_ body: [UInt8]) {
         guard let message = CanonicalJSON.decode(Message.self, from: body),
-            let start = Timestamp.rfc3339(message.suggestedWindow.start),
-            let end = Timestamp.rfc3339(message.suggestedWindow.end), start <= end
+            let start = Timestamp.parseRFC3339(message.suggestedWindow.start),
+            let end = Timestamp.parseRFC3339(message.suggestedWindow.end), start <= end
         else { return nil }
         window = start...end
     }

@@ -37,11 +37,11 @@ extension ACMEOrderMachine {
             // An existing account keeps its contact address (RFC 8555 section 7.3.1).
             let isEmailRegistered = response.status == 201 || state?.contact == email.map { ["mailto:\($0)"] }
             registeredEmail = isEmailRegistered ? email : nil
-            stage = stageWithAccount
+            stage = stageAfterRegistration
             return nextStep()
         case .contact:
             registeredEmail = email
-            stage = stageWithAccount
+            stage = stageAfterRegistration
             return nextStep()
         case .order, .poll, .provision, .finalize:
             guard let state = CanonicalJSON.decode(ACMEOrder.self, from: response.body) else { return nil }
@@ -65,7 +65,7 @@ extension ACMEOrderMachine {
             let isCertificate = String(decoding: response.body, as: UTF8.self).contains("-----BEGIN CERTIFICATE-----")
             guard isCertificate else { return nil }
             defaultChain = response.body
-            return choose(response.body, from: response.alternates)
+            return choose(response.body, from: response.alternateChainURLs)
         case .alternates(let urls):
             return choose(response.body, from: Array(urls.dropFirst()))
         }
@@ -75,7 +75,7 @@ extension ACMEOrderMachine {
     ///
     /// Otherwise tries the next alternate, and finally uses the default.
     private mutating func choose(_ chain: [UInt8], from others: [String]) -> Step {
-        if orderRequest?.chain == nil || CertificateMetadata.topIssuerName(of: chain) == orderRequest?.chain {
+        if orderRequest?.chain == nil || CertificateMetadata.chainRootIssuerName(of: chain) == orderRequest?.chain {
             return .issued(chain)
         }
         guard !others.isEmpty else { return .issued(defaultChain) }
@@ -94,7 +94,7 @@ extension ACMEOrderMachine {
                 return schedulePoll(response)
             }
             guard finalizeRequestCount < Self.maxFinalizations else {
-                return giveUp("ACME server did not start issuing after finalization")
+                return abandonAttempt("ACME server did not start issuing after finalization")
             }
             finalizeRequestCount += 1
             stage = .finalize(url)
@@ -118,7 +118,7 @@ extension ACMEOrderMachine {
             return pollCount == 1 ? nextStep() : schedulePoll(response)
         case .invalid:
             if let error = state.error { return challengeFailed(error) }
-            let end = state.expires.flatMap { Timestamp.rfc3339($0) == nil ? nil : "; expiry: \($0)" } ?? ""
+            let end = state.expires.flatMap { Timestamp.parseRFC3339($0) == nil ? nil : "; expiry: \($0)" } ?? ""
             let text = "order is invalid and the ACME server gave no reason\(end)"
             return findFailureReason(nil, rest: state.authorizations ?? [], otherwise: text)
         }
@@ -206,7 +206,7 @@ extension ACMEOrderMachine {
 
 extension ACMEOrderMachine {
     private mutating func handleErrorResponse(_ response: Response) -> Step {
-        let problem = ACMEProblem.read(response.body)
+        let problem = ACMEProblem.parse(response.body)
         let reason = problem?.text ?? "status \(response.status), \(ACMEProblem.excerpt(of: response.body))"
         if stage == .contact, pendingRequest == .signed,
             !["badNonce", "accountDoesNotExist"].contains(problem?.kind ?? "")
@@ -223,7 +223,7 @@ extension ACMEOrderMachine {
         let isFinal =
             pendingRequest == .signed && (400..<500).contains(response.status) && ![408, 429].contains(response.status)
         // For a resumed order that no longer exists, the server may send any error page.
-        guard isFinal, problem != nil || stage == .poll && isResumed else {
+        guard isFinal, problem != nil || stage == .poll && isResumedOrder else {
             return retry(after: response.retryAfter, reason: reason)
         }
         return stage == .account && problem?.kind == "unauthorized" ? failAccount(reason) : fail(reason)
@@ -252,7 +252,7 @@ extension ACMEOrderMachine {
             "unauthorized" where !isAccountNew && stage == .order:
             closedAccountURL = account.url
             account.url = nil
-            forgetOrder()
+            resetOrder()
             stage = .account
             return nextStep()
         default: return nil
@@ -280,10 +280,10 @@ extension ACMEOrderMachine {
         let wait = max(delay ?? .zero, .milliseconds(500) * (1 << failedRequestCount))
         // The response was lost, so poll the order to see whether it was finalized.
         if case .finalize = stage, pendingRequest == .signed { stage = .poll }
-        guard wait <= Self.maxWait else {
+        guard wait <= Self.maxRetryDelay else {
             return .failed(Failure(text: reason, isTemporary: true, retryAfter: delay))
         }
-        guard failedRequestCount < Self.maxAttempts else { return giveUp(reason) }
+        guard failedRequestCount < Self.maxConsecutiveFailures else { return abandonAttempt(reason) }
         return .wait(wait)
     }
 
@@ -291,23 +291,23 @@ extension ACMEOrderMachine {
     private mutating func skipContactUpdate(_ reason: String) -> Step {
         emailRejectionReason = reason
         failedRequestCount = 0
-        stage = stageWithAccount
+        stage = stageAfterRegistration
         return nextStep()
     }
 
     /// Ends this attempt and leaves the order for the next one to resume.
     ///
     /// An order that stalls twice is replaced with a new one.
-    private mutating func giveUp(_ reason: String) -> Step {
+    private mutating func abandonAttempt(_ reason: String) -> Step {
         if stage == .contact, pendingRequest == .signed { return skipContactUpdate(reason) }
         if case .alternates(let urls) = stage { return choose([], from: Array(urls.dropFirst())) }
         let isAboutOrder = pendingRequest == .signed && ![.account, .order].contains(stage)
-        if isAboutOrder, isResumed { return fail(reason) }
+        if isAboutOrder, isResumedOrder { return fail(reason) }
         return .failed(Failure(text: reason, isTemporary: true))
     }
 
     /// Whether the order was placed by an earlier attempt.
-    private var isResumed: Bool { order != nil && order == orderRequest?.order }
+    private var isResumedOrder: Bool { order != nil && order == orderRequest?.order }
 
     /// Handles a failed challenge.
     ///
@@ -321,23 +321,23 @@ extension ACMEOrderMachine {
         firstChallengeError = "\(orderRequest.challenge.rawValue): \(problem.text)"
         self.orderRequest?.challenge = other
         self.orderRequest?.fallbackChallenge = nil
-        forgetOrder()
+        resetOrder()
         return nextStep()
     }
 
     /// Fails the order permanently.
     private mutating func fail(_ text: String) -> Step {
-        guard isResumed else {
+        guard isResumedOrder else {
             order = nil
             let ways = firstChallengeError.map { "\($0); \(orderRequest?.challenge.rawValue ?? ""): " } ?? ""
             return .failed(Failure(text: ways + text))
         }
         // The order of an earlier attempt may have expired, so a new one is placed.
-        forgetOrder()
+        resetOrder()
         return nextStep()
     }
 
-    private mutating func forgetOrder() {
+    private mutating func resetOrder() {
         order = nil
         orderRequest?.order = nil
         challengeResponses = []

@@ -29,7 +29,7 @@ struct ACMEOrderMachine: Sendable {
         /// `Retry-After`, as a time from now.
         var retryAfter: Duration?
         /// The URLs of the same certificate with other chains (`Link` with `rel="alternate"`).
-        var alternates: [String] = []
+        var alternateChainURLs: [String] = []
     }
 
     /// The ACME challenge types, which prove control of a name.
@@ -135,13 +135,13 @@ struct ACMEOrderMachine: Sendable {
     enum RequestKind: Sendable { case directory, nonce, signed }
 
     /// The number of consecutive failed requests that ends an attempt.
-    static let maxAttempts = 4
+    static let maxConsecutiveFailures = 4
     /// The maximum number of retries after `badNonce`.
     static let maxNonceRetries = 20
     /// The longest retry delay.
     ///
     /// If the server asks for more, the attempt ends.
-    static let maxWait = Duration.seconds(20)
+    static let maxRetryDelay = Duration.seconds(20)
     /// The maximum number of finalize requests per order.
     static let maxFinalizations = 10
 
@@ -210,11 +210,11 @@ struct ACMEOrderMachine: Sendable {
         self.orderRequest = orderRequest
         self.order = orderRequest?.order
         self.stage = .account
-        if account.url != nil { self.stage = self.stageWithAccount }
+        if account.url != nil { self.stage = self.stageAfterRegistration }
     }
 
     /// The stage to enter once the ACME account is registered.
-    var stageWithAccount: Stage {
+    var stageAfterRegistration: Stage {
         email != registeredEmail && emailRejectionReason == nil ? .contact : order == nil ? .order : .poll
     }
 
@@ -246,7 +246,7 @@ struct ACMEOrderMachine: Sendable {
         }
         self.nonce = nil
         pendingRequest = .signed
-        let (url, payload) = message(directory)
+        let (url, payload) = nextSignedRequest(directory)
         return .send(
             Request(
                 method: .post,
@@ -257,7 +257,7 @@ struct ACMEOrderMachine: Sendable {
     }
 
     /// The URL and the payload of the next signed request.
-    private func message(_ directory: ACMEDirectory) -> (url: String, payload: [UInt8]) {
+    private func nextSignedRequest(_ directory: ACMEDirectory) -> (url: String, payload: [UInt8]) {
         switch stage {
         case .account: (directory.newAccount, CanonicalJSON.encode(newAccount(directory)))
         case .contact: (account.url ?? directory.newAccount, CanonicalJSON.encode(["contact": contact ?? []]))
@@ -285,7 +285,7 @@ struct ACMEOrderMachine: Sendable {
         NewAccount(
             contact: contact,
             externalAccountBinding: binding.map {
-                ACMERequestSigner.binding($0, of: account.key, to: directory.newAccount)
+                ACMERequestSigner.externalAccountBindingJWS($0, of: account.key, to: directory.newAccount)
             }
         )
     }

@@ -13,15 +13,16 @@ struct DNSChallengeProvider: Sendable {
 
     /// Creates the DNS-01 TXT records, which take some time to propagate.
     func present(_ challenges: [ACMEOrderMachine.ChallengeResponse]) async throws(ACMEOrderMachine.Failure) {
-        for challenge in challenges { try await self.change(challenge, isRemoval: false) }
+        for challenge in challenges { try await self.updateTXTRecord(challenge, isRemoval: false) }
     }
 
     /// Deletes the DNS-01 TXT records, ignoring failures.
     func cleanUp(_ challenges: [ACMEOrderMachine.ChallengeResponse]) async {
-        for challenge in challenges { try? await self.change(challenge, isRemoval: true) }
+        for challenge in challenges { try? await self.updateTXTRecord(challenge, isRemoval: true) }
     }
 
-    private func change(_ challenge: ACMEOrderMachine.ChallengeResponse, isRemoval: Bool) async throws(ACMEOrderMachine
+    private func updateTXTRecord(_ challenge: ACMEOrderMachine.ChallengeResponse, isRemoval: Bool)
+        async throws(ACMEOrderMachine
         .Failure)
     {
         let means = self.dns.provider
@@ -32,7 +33,10 @@ struct DNSChallengeProvider: Sendable {
             case .programs(let present, let cleanup):
                 DNSHook.run(isRemoval ? cleanup : present, isRemoval ? "cleanup" : "present", challenge)
             case .server(let server):
-                Self.update(server, .init(name: target, text: challenge.txtRecordValue, isRemoval: isRemoval))
+                Self.sendDynamicUpdate(
+                    server,
+                    .init(name: target, text: challenge.txtRecordValue, isRemoval: isRemoval)
+                )
             }
         }
         if let errorMessage { throw ACMEOrderMachine.Failure(text: errorMessage, isTemporary: true) }
@@ -51,7 +55,7 @@ struct DNSChallengeProvider: Sendable {
     /// Sends a dynamic update to a name server; blocks.
     ///
     /// - Returns: An error message, or nil on success.
-    private static func update(_ server: ACMESettings.DNS.Server, _ update: DNSUpdate) -> String? {
+    private static func sendDynamicUpdate(_ server: ACMESettings.DNS.Server, _ update: DNSUpdate) -> String? {
         let title = "the name server \(server.address.text)"
         guard let bytes = try? FileContents(path: server.keyFile, maxSize: 64 << 10).bytes,
             let key = DNSUpdate.Key(name: server.keyName, text: bytes)
@@ -63,7 +67,7 @@ struct DNSChallengeProvider: Sendable {
             do throws(DNSUpdateClient.Failure) {
                 let answer = try DNSUpdateClient.exchange(
                     server.address,
-                    update.message(zone: zone, key: key, id: id, now: now)
+                    update.signedMessage(zone: zone, key: key, id: id, now: now)
                 )
                 switch DNSUpdate.parseResponse(answer, id: id) {
                 case .done: return nil

@@ -8,9 +8,9 @@ import Glibc
 enum DNSHook {
     private static let timeout = Duration.seconds(120)
     /// Bytes of a program's output that are reported when it fails.
-    private static let maxOutput = 300
+    private static let maxReportedOutputBytes = 300
     /// Prefixes of the systemd variables that hooks must not inherit.
-    private static let systemdVariables = ["NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"]
+    private static let systemdVariablePrefixes = ["NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"]
 
     /// Runs a hook for a challenge's TXT record; blocks.
     ///
@@ -46,13 +46,13 @@ enum DNSHook {
             let isOver = ended > 0
             var chunk = [UInt8](repeating: 0, count: 4_096)
             let count = read(ends[0], &chunk, chunk.count)
-            if count > 0, captured.count < self.maxOutput { captured += chunk[..<count] }
+            if count > 0, captured.count < self.maxReportedOutputBytes { captured += chunk[..<count] }
             if isOver { break }
             if ContinuousClock.now >= end { kill(-process, SIGKILL) }
             usleep(10_000)
         }
         guard status != 0 else { return nil }
-        let text = String(decoding: captured.prefix(self.maxOutput), as: UTF8.self)
+        let text = String(decoding: captured.prefix(self.maxReportedOutputBytes), as: UTF8.self)
             .split(whereSeparator: \.isNewline).joined(separator: " ")
         let ending = status & 0x7F == 0 ? "status \(status >> 8 & 0xFF)" : "killed by signal \(status & 0x7F)"
         return text.isEmpty ? ending : "\(ending): \(text)"
@@ -91,7 +91,7 @@ enum DNSHook {
     private static var variables: [String] {
         let bytes = (try? FileContents(path: "/proc/self/environ", maxSize: 1 << 20).bytes) ?? []
         return bytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }.filter { variable in
-            !self.systemdVariables.contains { variable.hasPrefix($0) }
+            !self.systemdVariablePrefixes.contains { variable.hasPrefix($0) }
         }
     }
 }

@@ -32,7 +32,7 @@ struct DNSUpdate: Sendable {
 
     private static let algorithm = "hmac-sha256"
     /// Seconds by which the server's clock may differ from this node's.
-    private static let fudge = 300
+    private static let tsigFudgeSeconds = 300
     /// The TTL in seconds.
     ///
     /// It is short because a wildcard may be validated at the same name right afterwards.
@@ -59,7 +59,7 @@ struct DNSUpdate: Sendable {
     ///   - id: The message ID, which the response echoes.
     ///   - now: Unix seconds.
     /// - Returns: The message without its TCP length prefix.
-    func message(zone: String, key: Key, id: UInt16, now: Int) -> [UInt8] {
+    func signedMessage(zone: String, key: Key, id: UInt16, now: Int) -> [UInt8] {
         // An update (opcode 5) with one zone and one record.
         var message = Self.bigEndianBytes(Int(id), 2) + Self.bigEndianBytes(0x2800, 2)
         for count in [1, 0, 1, 0] { message += Self.bigEndianBytes(count, 2) }
@@ -77,7 +77,7 @@ struct DNSUpdate: Sendable {
 
     private func sign(_ message: [UInt8], _ key: Key, id: UInt16, now: Int) -> [UInt8] {
         let (owner, algorithm) = (Self.wireFormatName(key.name), Self.wireFormatName(Self.algorithm))
-        let time = Self.bigEndianBytes(now, 6) + Self.bigEndianBytes(Self.fudge, 2)
+        let time = Self.bigEndianBytes(now, 6) + Self.bigEndianBytes(Self.tsigFudgeSeconds, 2)
         let nothing: [UInt8] = [0, 0, 0, 0]
         let signed = message + owner + Self.bigEndianBytes(255, 2) + nothing + algorithm + time + nothing
         let code = HMACSHA256(key: key.secret).authenticationCode(of: signed)
@@ -98,7 +98,7 @@ struct DNSUpdate: Sendable {
         }
         switch Int(bytes[3] & 15) {
         case 0: return .done
-        case 9 where signatureError(bytes) != 0: return .badSignature(signatureError(bytes))
+        case 9 where tsigErrorCode(bytes) != 0: return .badSignature(tsigErrorCode(bytes))
         // The server is not authoritative for the zone, or the name is not in it.
         case 9, 10: return .wrongZone
         case let code: return .refused(code)
@@ -106,7 +106,7 @@ struct DNSUpdate: Sendable {
     }
 
     /// Returns a response's TSIG error code, or 0 if there is none or the response is unsigned.
-    private static func signatureError(_ bytes: [UInt8]) -> Int {
+    private static func tsigErrorCode(_ bytes: [UInt8]) -> Int {
         func value(_ index: Int) -> Int {
             index + 1 < bytes.count ? Int(bytes[index]) << 8 | Int(bytes[index + 1]) : 0
         }

@@ -9,7 +9,7 @@ enum DNSUpdateClient {
         /// The system's error message.
         var text: String
 
-        fileprivate static var last: Failure { Failure(text: String(cString: strerror(errno))) }
+        fileprivate static var fromErrno: Failure { Failure(text: String(cString: strerror(errno))) }
     }
 
     /// The timeout for connecting and for each read or write.
@@ -22,16 +22,16 @@ enum DNSUpdateClient {
         }
         let kind = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue)
         let descriptor = socket(CInt(address.protocol.rawValue), kind, 0)
-        guard descriptor >= 0 else { throw .last }
+        guard descriptor >= 0 else { throw .fromErrno }
         defer { close(descriptor) }
         var time = timeval(tv_sec: self.timeoutSeconds, tv_usec: 0)
         for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
             setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
         }
-        guard address.withSockAddr({ connect(descriptor, $0, socklen_t($1)) }) == 0 else { throw .last }
+        guard address.withSockAddr({ connect(descriptor, $0, socklen_t($1)) }) == 0 else { throw .fromErrno }
         // DNS over TCP prefixes each message with its length.
         let framed = [UInt8(message.count >> 8), UInt8(message.count & 255)] + message
-        guard send(descriptor, framed, framed.count, CInt(MSG_NOSIGNAL)) == framed.count else { throw .last }
+        guard send(descriptor, framed, framed.count, CInt(MSG_NOSIGNAL)) == framed.count else { throw .fromErrno }
         let length = try self.receive(2, from: descriptor)
         return try self.receive(Int(length[0]) << 8 | Int(length[1]), from: descriptor)
     }
@@ -42,7 +42,7 @@ enum DNSUpdateClient {
             var part = [UInt8](repeating: 0, count: count - bytes.count)
             let got = recv(descriptor, &part, part.count, 0)
             guard got != 0 else { throw Failure(text: "connection closed") }
-            guard got > 0 else { throw .last }
+            guard got > 0 else { throw .fromErrno }
             bytes += part[..<got]
         }
         return bytes

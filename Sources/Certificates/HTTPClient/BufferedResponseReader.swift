@@ -15,7 +15,7 @@ package struct BufferedResponseReader {
     private static let limits = HeadLimits(headerSize: 16_384, headerCount: 100)
 
     private let isHeadRequest: Bool
-    private let maxContent: Int
+    private let maxBodySize: Int
     private let keepsHeaders: Bool
     private let parser = HeadParser()
     private var progress = HeadScanProgress()
@@ -29,17 +29,17 @@ package struct BufferedResponseReader {
     /// The body received so far.
     package private(set) var content = ByteBuffer()
     /// Whether the connection can be reused after this response.
-    private(set) var keepsConnection = false
+    private(set) var isKeepAlive = false
 
     /// Creates a reader.
     ///
     /// - Parameters:
     ///   - isHeadRequest: Whether the request's method is HEAD.
-    ///   - maxContent: The maximum body size in bytes.
+    ///   - maxBodySize: The maximum body size in bytes.
     ///   - keepsHeaders: Whether to collect the response headers.
-    package init(isHeadRequest: Bool, maxContent: Int, keepsHeaders: Bool = true) {
+    package init(isHeadRequest: Bool, maxBodySize: Int, keepsHeaders: Bool = true) {
         self.isHeadRequest = isHeadRequest
-        self.maxContent = maxContent
+        self.maxBodySize = maxBodySize
         self.keepsHeaders = keepsHeaders
     }
 
@@ -61,23 +61,23 @@ package struct BufferedResponseReader {
         self.body = nil
         let result = body.read(&self.bytes, as: .plain) { self.content.writeImmutableBuffer($0) }
         self.body = body
-        if self.content.readableBytes > self.maxContent { return .tooLong }
+        if self.content.readableBytes > self.maxBodySize { return .tooLong }
         switch result {
         case .failed: return .failed
         case .needsMore: return .incomplete
         case .complete:
-            if self.bytes.readableBytes > 0 { self.keepsConnection = false }
+            if self.bytes.readableBytes > 0 { self.isKeepAlive = false }
             return .complete
         }
     }
 
     /// Removes and returns the buffered body, which then no longer counts toward the limit.
-    mutating func takeContent() -> [UInt8] {
+    mutating func takeBody() -> [UInt8] {
         defer { self.content.clear() }
         return Array(self.content.readableBytesView)
     }
 
-    package func ended() -> Progress { self.body?.endsByClosing ?? false ? .complete : .failed }
+    package func progressAtEOF() -> Progress { self.body?.isCloseDelimited ?? false ? .complete : .failed }
 
     private mutating func parseHead() -> HeadParseResult {
         var headers: [(name: String, value: String)] = []
@@ -99,7 +99,7 @@ package struct BufferedResponseReader {
         guard response.status >= 200 else { return outcome }
         self.status = response.status
         self.headers = headers
-        self.keepsConnection = response.keepAlive
+        self.isKeepAlive = response.keepAlive
         self.body = BodyReader(response.framing)
         return outcome
     }

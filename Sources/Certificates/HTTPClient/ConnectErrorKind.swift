@@ -19,7 +19,7 @@ package enum ConnectErrorKind: String {
         case let error as IOError where error.errnoCode == ETIMEDOUT: self = .timeout
         case let error as IOError where error.errnoCode == ENETUNREACH || error.errnoCode == EHOSTUNREACH:
             self = .unreachable
-        case let error as IOError where IOError.exhaustionCodes.contains(error.errnoCode): self = .exhausted
+        case let error as IOError where IOError.resourceExhaustionCodes.contains(error.errnoCode): self = .exhausted
         case is IOError: self = .refused
         case is NIOSSLError, is NIOSSLExtraError, is BoringSSLError:
             self =

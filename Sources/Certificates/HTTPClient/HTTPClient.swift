@@ -48,12 +48,12 @@ package final class HTTPClient: @unchecked Sendable {
             self.body = body
             self.timeout = timeout
             self.maxSize = maxSize
-            self.isRetryable = isRetryable ?? Self.isSafe(method)
+            self.isRetryable = isRetryable ?? Self.isSafeMethod(method)
             self.onChunk = onChunk
         }
 
         /// Whether an HTTP method is safe (read-only).
-        fileprivate static func isSafe(_ method: String) -> Bool { method == "GET" || method == "HEAD" }
+        fileprivate static func isSafeMethod(_ method: String) -> Bool { method == "GET" || method == "HEAD" }
     }
 
     package struct Response: Sendable {
@@ -87,7 +87,7 @@ package final class HTTPClient: @unchecked Sendable {
     /// A slower reload applies to later requests.
     private static let fileReloadTimeout = TimeAmount.seconds(1)
     /// The maximum number of redirects per request.
-    private static let maxRedirect = 5
+    private static let maxRedirects = 5
 
     private let eventLoop: any EventLoop
     private let tls: BackendTLS
@@ -99,9 +99,9 @@ package final class HTTPClient: @unchecked Sendable {
     private struct FileReloadState {
         var isInProgress = false
         /// The error from reloading changed TLS files, or nil if they are valid.
-        var rejection: String?
+        var reloadError: String?
         /// Whether `takeReloadError()` has yet to return the error.
-        var isUnreported = false
+        var isErrorUnreported = false
     }
 
     /// Creates a client; blocks while reading the CA certificates.
@@ -121,7 +121,7 @@ package final class HTTPClient: @unchecked Sendable {
     /// - Throws: If a file is unreadable or invalid.
     package convenience init(_ settings: Pool.TLS, eventLoop: any EventLoop) throws {
         let tls = try BackendTLS(settings)
-        self.init(tls, eventLoop: eventLoop) { tls.refresh() }
+        self.init(tls, eventLoop: eventLoop) { tls.reloadIfChanged() }
     }
 
     /// Creates a client with a custom function for reloading changed files.
@@ -132,8 +132,8 @@ package final class HTTPClient: @unchecked Sendable {
     /// Returns, once, why changed certificate or key files could not be loaded.
     package func takeReloadError() -> String? {
         self.files.withLockedValue { files in
-            defer { files.isUnreported = false }
-            return files.isUnreported ? files.rejection : nil
+            defer { files.isErrorUnreported = false }
+            return files.isErrorUnreported ? files.reloadError : nil
         }
     }
 
@@ -147,7 +147,7 @@ package final class HTTPClient: @unchecked Sendable {
         do throws(Failure) {
             return try await self.sendFollowingRedirects(request)
         } catch {
-            guard error != .tooLarge, let reason = self.files.withLockedValue({ $0.rejection }) else { throw error }
+            guard error != .tooLarge, let reason = self.files.withLockedValue({ $0.reloadError }) else { throw error }
             throw Failure(text: "\(error.text); changed certificates cannot be used: \(reason)")
         }
     }
@@ -168,8 +168,8 @@ package final class HTTPClient: @unchecked Sendable {
             files.withLockedValue { files in
                 files.isInProgress = false
                 switch result {
-                case .success(.rejected(let reason)): (files.rejection, files.isUnreported) = (reason, true)
-                case .success(.reloaded): (files.rejection, files.isUnreported) = (nil, false)
+                case .success(.rejected(let reason)): (files.reloadError, files.isErrorUnreported) = (reason, true)
+                case .success(.reloaded): (files.reloadError, files.isErrorUnreported) = (nil, false)
                 case .success(.none), .failure: break
                 }
             }
@@ -182,13 +182,13 @@ package final class HTTPClient: @unchecked Sendable {
     private func sendFollowingRedirects(_ request: Request) async throws(Failure) -> Response {
         let end = ContinuousClock.now + request.timeout
         var request = request
-        for _ in 0...Self.maxRedirect {
+        for _ in 0...Self.maxRedirects {
             let response = try await self.sendOnce(request)
             guard let next = request.redirected(by: response) else { return response }
             request = next
             request.timeout = max(.zero, end - .now)
         }
-        throw Failure(text: "more than \(Self.maxRedirect) redirects")
+        throw Failure(text: "more than \(Self.maxRedirects) redirects")
     }
 
     private func sendOnce(_ request: Request) async throws(Failure) -> Response {
@@ -230,7 +230,7 @@ package final class HTTPClient: @unchecked Sendable {
             .connectTimeout(TimeAmount(min(exchange.request.timeout, .seconds(10))))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    if let tls { try channel.pipeline.syncOperations.addHandler(tls.handler(for: endpoint)) }
+                    if let tls { try channel.pipeline.syncOperations.addHandler(tls.makeTLSHandler(for: endpoint)) }
                     try channel.pipeline.syncOperations.addHandler(bound.value)
                 }
             }
@@ -269,7 +269,7 @@ extension HTTPClient.Request {
     ///
     /// A redirect from https to http is not followed.
     fileprivate func redirected(by response: HTTPClient.Response) -> Self? {
-        guard Self.isSafe(self.method), [301, 302, 303, 307, 308].contains(response.status),
+        guard Self.isSafeMethod(self.method), [301, 302, 303, 307, 308].contains(response.status),
             let next = response["location"].flatMap({ self.address.resolving($0) }),
             next.isSecure || !self.address.isSecure
         else { return nil }

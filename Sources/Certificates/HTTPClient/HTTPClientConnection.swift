@@ -46,18 +46,18 @@ final class HTTPClientConnection: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     /// Called with the connection when it can serve another request.
-    private let becameIdle: (HTTPClientConnection) -> Void
+    private let onIdle: (HTTPClientConnection) -> Void
     private var context: ChannelHandlerContext?
     private var exchange: HTTPClientExchange?
-    private var reader = BufferedResponseReader(isHeadRequest: false, maxContent: 0)
+    private var reader = BufferedResponseReader(isHeadRequest: false, maxBodySize: 0)
     /// Called if the connection closes before the first response byte.
     private var retry: (() -> Void)?
     private var failureReason: String?
     /// Whether the connection closed without a TLS close_notify, so the response may be truncated.
     private var isTruncated = false
 
-    init(becameIdle: @escaping (HTTPClientConnection) -> Void) {
-        self.becameIdle = becameIdle
+    init(onIdle: @escaping (HTTPClientConnection) -> Void) {
+        self.onIdle = onIdle
     }
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
@@ -82,7 +82,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
         exchange.connection = self
         self.reader = BufferedResponseReader(
             isHeadRequest: exchange.request.method == "HEAD",
-            maxContent: exchange.request.maxSize
+            maxBodySize: exchange.request.maxSize
         )
         context.writeAndFlush(self.wrapOutboundOut(exchange.bytes), promise: nil)
     }
@@ -94,7 +94,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
         guard let exchange = self.exchange else { return self.close() }
         let progress = self.reader.read(self.unwrapInboundIn(data))
         if let onChunk = exchange.request.onChunk, self.reader.status == 200, progress != .tooLong {
-            let bytes = self.reader.takeContent()
+            let bytes = self.reader.takeBody()
             if !bytes.isEmpty { onChunk(bytes) }
         }
         self.handle(progress)
@@ -112,7 +112,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
             self.exchange = nil
             retry()
         } else {
-            self.handle(self.isTruncated ? .failed : self.reader.ended())
+            self.handle(self.isTruncated ? .failed : self.reader.progressAtEOF())
         }
     }
 
@@ -128,7 +128,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
                 headers: self.reader.headers,
                 body: Array(self.reader.content.readableBytesView)
             )
-            if self.reader.keepsConnection { self.becameIdle(self) } else { self.close() }
+            if self.reader.isKeepAlive { self.onIdle(self) } else { self.close() }
             exchange.end(.success(response))
         case .tooLong: exchange.end(.failure(HTTPClient.Failure.tooLarge))
         case .failed: exchange.end(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))

@@ -37,7 +37,7 @@ package final class CertificateManager: @unchecked Sendable {
     /// Resolves a name's CNAME target, or returns nil if it has none.
     let resolveCNAME: @Sendable (String) async -> String?
     private let file: CertificateStateFile
-    package let isShared: Bool
+    package let isSharedWithCluster: Bool
     private var machine: CertificateStateMachine
     /// The transport to other members, or nil if certificates and private keys are not shared with a cluster.
     private var peers: (any CertificatePeers)?
@@ -69,7 +69,7 @@ package final class CertificateManager: @unchecked Sendable {
     /// including those about to open. `alias` resolves a CNAME.
     package init(
         name: String,
-        isShared: Bool,
+        isSharedWithCluster: Bool,
         directory: String,
         issued: IssuedCertificates,
         listeners: @escaping @Sendable () -> [(name: String, tls: ListenerTLS)],
@@ -78,8 +78,8 @@ package final class CertificateManager: @unchecked Sendable {
         eventLoop: any EventLoop,
         logger: Logger
     ) {
-        self.isShared = isShared
-        self.machine = CertificateStateMachine(localMemberName: name, isShared: isShared)
+        self.isSharedWithCluster = isSharedWithCluster
+        self.machine = CertificateStateMachine(localMemberName: name, isSharedWithCluster: isSharedWithCluster)
         self.file = CertificateStateFile(in: directory, nodeName: name)
         self.issued = issued
         self.listeners = listeners
@@ -105,13 +105,13 @@ package final class CertificateManager: @unchecked Sendable {
     }
 
     /// Called once the node has joined the cluster or found no other member.
-    package func joined() { self.report(.joined) }
+    package func didJoinCluster() { self.report(.joined) }
 
     /// Sets the other live members that share certificates; `own` is this node's name in the cluster.
     package func membersChanged(_ members: [String], own: String) { self.report(.members(members, own: own)) }
 
     /// Handles the record digest announced by another member.
-    package func announced(_ digest: UInt64, by member: String) { self.report(.announced(digest, by: member)) }
+    package func didReceiveDigest(_ digest: UInt64, by member: String) { self.report(.announced(digest, by: member)) }
 
     /// Forces renewal of a name's certificate at an operator's request.
     ///
@@ -138,7 +138,7 @@ package final class CertificateManager: @unchecked Sendable {
 
     /// Enables sharing with the cluster if private keys are safe in transit; call this before the cluster starts.
     package func share(with peers: any CertificatePeers) {
-        guard self.isShared else { return }
+        guard self.isSharedWithCluster else { return }
         self.eventLoop.execute { self.peers = peers }
     }
 
@@ -156,7 +156,7 @@ package final class CertificateManager: @unchecked Sendable {
             self.handleEvent(.restored(found.text.records))
         }
         await self.configure(section)
-        if !self.isShared { self.joined() }
+        if !self.isSharedWithCluster { self.didJoinCluster() }
         try? await self.eventLoop.flatSubmit { self.whenPublished() }.get()
     }
 
@@ -167,7 +167,7 @@ package final class CertificateManager: @unchecked Sendable {
         let present = (try? await self.eventLoop.submit { self.acmeServer }.get()) ?? nil
         var acmeServer: ACMEServerContext?
         if let section {
-            acmeServer = await ACMEServerContext.find(section, after: present, on: self.eventLoop) ?? present
+            acmeServer = await ACMEServerContext.reuseOrCreate(section, after: present, on: self.eventLoop) ?? present
         }
         if let errorMessage = acmeServer?.errorMessage, errorMessage != present?.errorMessage {
             self.logger.error("cannot order certificates", metadata: ["reason": "\(errorMessage)"])
@@ -188,7 +188,10 @@ package final class CertificateManager: @unchecked Sendable {
                 )
             }
             if desired != self.machine.desiredState { self.handleEvent(.configured(desired)) }
-            self.readiness.certificatesPending(self.machine.pendingNames, failing: self.machine.failingNames)
+            self.readiness.certificatesPending(
+                self.machine.domainsWithoutCertificate,
+                failing: self.machine.domainsWithFailedOrder
+            )
         }.get()
     }
 
@@ -215,11 +218,11 @@ package final class CertificateManager: @unchecked Sendable {
         var agreed: [CertificateJob] = []
         for effect in effects where !self.isStopped {
             switch effect {
-            case .wake(let time): self.wake(at: time)
+            case .wake(let time): self.scheduleTimer(at: time)
             case .announce(let digest): self.peers?.announceCertificates(digest)
-            case .pull(let member, let hashes): self.pull(from: member, hashes)
+            case .pull(let member, let hashes): self.pullRecords(from: member, hashes)
             case .persist(let records): self.persist(records)
-            case .begin(let assignment): self.begin(assignment)
+            case .begin(let assignment): self.startOrder(assignment)
             case .replicated(let job): agreed.append(job)
             case .fetchRenewalInfo(let job, let certificate): self.fetchRenewalInfo(about: certificate, job)
             case .publish(let published): self.publish(published)
@@ -237,17 +240,20 @@ package final class CertificateManager: @unchecked Sendable {
         }
     }
 
-    private func wake(at time: Duration) {
+    private func scheduleTimer(at time: Duration) {
         self.wakeTimer?.cancel()
         let deadline = NIODeadline.uptimeNanoseconds(0) + TimeAmount(time)
         self.wakeTimer = self.eventLoop.scheduleTask(deadline: deadline) { self.handleEvent(.timer) }
     }
 
-    private func pull(from member: String, _ hashes: [UInt64]) {
+    private func pullRecords(from member: String, _ hashes: [UInt64]) {
         guard let peers = self.peers else { return self.report(.pulled(nil, from: member)) }
         Task {
-            let response = await peers.requestCertificates(of: member, RecordExchange.encodeRequest(having: hashes))
-            self.report(.pulled(response.flatMap { RecordExchange.records(of: $0) }, from: member))
+            let response = await peers.requestCertificates(
+                of: member,
+                CertificateSyncCodec.encodeRequest(having: hashes)
+            )
+            self.report(.pulled(response.flatMap { CertificateSyncCodec.decodeResponse(of: $0) }, from: member))
         }
     }
 
@@ -281,7 +287,7 @@ package final class CertificateManager: @unchecked Sendable {
         guard !self.isPublishing else { return }
         self.isPublishing = true
         Task {
-            while let next = await self.takeUnpublished() { await self.install(next) }
+            while let next = await self.takePendingUpdate() { await self.install(next) }
         }
     }
 
@@ -299,14 +305,14 @@ package final class CertificateManager: @unchecked Sendable {
 
     /// Reloads listeners with outdated certificates, including those that a reload created during an update.
     private func updateListeners() async {
-        let (behind, logger) = (self.listeners().filter(\.tls.isOutdated), self.logger)
+        let (behind, logger) = (self.listeners().filter(\.tls.hasOutdatedACMECertificates), self.logger)
         guard !behind.isEmpty else { return }
         _ = try? await NIOThreadPool.singleton.runIfActive {
             for (name, tls) in behind {
                 do {
                     try tls.load()
                 } catch {
-                    tls.skipUpdate()
+                    tls.skipACMEUpdate()
                     let metadata: Logger.Metadata = ["listener": "\(name)", "reason": "\(error)"]
                     logger.error("cannot load new certificates; keeping the previous ones", metadata: metadata)
                 }
@@ -315,7 +321,7 @@ package final class CertificateManager: @unchecked Sendable {
     }
 
     /// Returns the next update to publish, or nil if there is none.
-    private func takeUnpublished() async -> CertificateStateMachine.Published? {
+    private func takePendingUpdate() async -> CertificateStateMachine.Published? {
         let next = try? await self.eventLoop.submit { () -> CertificateStateMachine.Published? in
             let next = self.pendingUpdate
             self.pendingUpdate = nil
@@ -338,7 +344,7 @@ package final class CertificateManager: @unchecked Sendable {
 
     // MARK: Orders
 
-    private func begin(_ assignment: CertificateStateMachine.Assignment) {
+    private func startOrder(_ assignment: CertificateStateMachine.Assignment) {
         let job = assignment.job
         guard let acmeServer = self.acmeServer else { return self.report(.ended(job, .dropped)) }
         let client: HTTPClient

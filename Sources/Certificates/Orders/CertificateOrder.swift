@@ -8,7 +8,7 @@ package struct CertificateOrder: Sendable {
     /// The time allowed for an order, excluding the time to provision challenges.
     private static let timeout = Duration.seconds(600)
     /// The maximum size of an external account key file in bytes.
-    private static let maxKeySize = 64 << 10
+    private static let maxExternalAccountKeySize = 64 << 10
 
     let assignment: CertificateStateMachine.Assignment
     let section: ACMESettings
@@ -20,7 +20,8 @@ package struct CertificateOrder: Sendable {
     /// Runs the order until it succeeds or this attempt fails.
     func run() async -> CertificateStateMachine.Outcome {
         do throws(ACMEOrderMachine.Failure) {
-            let known = self.job.isAccount ? self.assignment.account?.key ?? self.assignment.key : self.assignment.key
+            let known =
+                self.job.isAccountJob ? self.assignment.account?.key ?? self.assignment.key : self.assignment.key
             let key = known.flatMap { SigningKey(pem: Array($0.utf8)) } ?? SigningKey.generate()
             guard let key else {
                 throw ACMEOrderMachine.Failure(text: "cannot generate a key: no random source", isTemporary: true)
@@ -29,7 +30,7 @@ package struct CertificateOrder: Sendable {
             var challengeResponses: [ACMEOrderMachine.ChallengeResponse] = []
             let result: Result<CertificateStateMachine.Outcome, ACMEOrderMachine.Failure>
             do throws(ACMEOrderMachine.Failure) {
-                result = .success(try await self.drive(&machine, key, &challengeResponses))
+                result = .success(try await self.runOrderMachine(&machine, key, &challengeResponses))
             } catch {
                 result = .failure(error)
             }
@@ -53,12 +54,12 @@ package struct CertificateOrder: Sendable {
 
     private func makeOrderMachine(_ key: SigningKey) throws(ACMEOrderMachine.Failure) -> ACMEOrderMachine {
         let account = self.assignment.account
-        guard let accountKey = self.job.isAccount ? key : account.flatMap({ SigningKey(pem: Array($0.key.utf8)) })
+        guard let accountKey = self.job.isAccountJob ? key : account.flatMap({ SigningKey(pem: Array($0.key.utf8)) })
         else {
             throw ACMEOrderMachine.Failure(text: "invalid ACME account key")
         }
         var goal: ACMEOrderMachine.OrderRequest?
-        if !self.job.isAccount {
+        if !self.job.isAccountJob {
             guard let request = CertificateRequest.der(names: self.job.names.map { .init(text: $0) }, key: key) else {
                 throw ACMEOrderMachine.Failure(text: "cannot create a CSR for this name")
             }
@@ -79,16 +80,17 @@ package struct CertificateOrder: Sendable {
             email: self.section.email,
             registeredEmail: account?.email,
             binding: try self.section.account.map { account throws(ACMEOrderMachine.Failure) in
-                try Self.binding(account)
+                try Self.loadExternalAccountBinding(account)
             },
             orderRequest: goal
         )
     }
 
-    private static func binding(_ account: ACMESettings.ExternalAccount) throws(ACMEOrderMachine.Failure)
+    private static func loadExternalAccountBinding(_ account: ACMESettings.ExternalAccount) throws(ACMEOrderMachine
+        .Failure)
         -> ACMEAccountKey.ExternalBinding
     {
-        guard let bytes = try? FileContents(path: account.keyFile, maxSize: self.maxKeySize).bytes,
+        guard let bytes = try? FileContents(path: account.keyFile, maxSize: self.maxExternalAccountKeySize).bytes,
             let binding = ACMEAccountKey.ExternalBinding(keyID: account.keyID, text: bytes)
         else { throw ACMEOrderMachine.Failure(text: "\(account.keyFile) does not contain a base64 key") }
         return binding
@@ -97,7 +99,7 @@ package struct CertificateOrder: Sendable {
     /// Validates an external account key file.
     package static func problems(ofKey path: String) -> [FileProblem] {
         do throws(FileReadError) {
-            let bytes = try FileContents(path: path, maxSize: maxKeySize).bytes
+            let bytes = try FileContents(path: path, maxSize: maxExternalAccountKeySize).bytes
             return ACMEAccountKey.ExternalBinding(keyID: "", text: bytes) == nil
                 ? [FileProblem("\(path): does not contain a base64 key")] : []
         } catch {
@@ -105,7 +107,7 @@ package struct CertificateOrder: Sendable {
         }
     }
 
-    private func drive(
+    private func runOrderMachine(
         _ machine: inout ACMEOrderMachine,
         _ key: SigningKey,
         _ provisioned: inout [ACMEOrderMachine.ChallengeResponse]
@@ -143,14 +145,14 @@ package struct CertificateOrder: Sendable {
                 step = machine.resume()
             case .provision(let challengeResponses):
                 provisioned += challengeResponses
-                try await self.present(challengeResponses, &progress)
+                try await self.publishChallenges(challengeResponses, &progress)
                 end = ContinuousClock.now + Self.timeout
                 step = machine.resume()
             case .registered:
                 return .account(
                     SharedAccount(key: progress.key, url: machine.account.url ?? "", email: machine.registeredEmail)
                 )
-            case .issued(let chain): return self.issued(chain, key, by: machine)
+            case .issued(let chain): return self.validateIssuedCertificate(chain, key, by: machine)
             case .failed(let failure): throw failure
             }
         }
@@ -159,7 +161,7 @@ package struct CertificateOrder: Sendable {
     }
 
     /// Whether the job updates the email address of an existing account.
-    private var isContactUpdate: Bool { self.job.isAccount && self.assignment.account != nil }
+    private var isContactUpdate: Bool { self.job.isAccountJob && self.assignment.account != nil }
 
     /// Shares changes to the account with the other members.
     private func shareAccountChanges(_ machine: ACMEOrderMachine, _ account: inout SharedAccount?) {
@@ -171,7 +173,7 @@ package struct CertificateOrder: Sendable {
     }
 
     /// Publishes the challenge responses in DNS or on all members.
-    private func present(
+    private func publishChallenges(
         _ challengeResponses: [ACMEOrderMachine.ChallengeResponse],
         _ progress: inout CertificateStateMachine.Progress
     ) async throws(ACMEOrderMachine.Failure) {
@@ -194,11 +196,11 @@ package struct CertificateOrder: Sendable {
         await self.manager.replicate(on: progress, of: self.job)
     }
 
-    private func issued(_ pem: [UInt8], _ key: SigningKey, by machine: ACMEOrderMachine)
+    private func validateIssuedCertificate(_ pem: [UInt8], _ key: SigningKey, by machine: ACMEOrderMachine)
         -> CertificateStateMachine.Outcome
     {
         let account = machine.account.url ?? ""
-        if let chain = self.section.chain, CertificateMetadata.topIssuerName(of: pem) != chain {
+        if let chain = self.section.chain, CertificateMetadata.chainRootIssuerName(of: pem) != chain {
             self.manager.logger.warning(
                 "preferred chain not offered; using the CA's default chain",
                 metadata: ["name": "\(self.job.name)", "chain": "\(chain)"]
@@ -215,7 +217,7 @@ package struct CertificateOrder: Sendable {
 
     func log(_ outcome: CertificateStateMachine.Outcome) {
         let logger = self.manager.logger
-        var metadata: Logger.Metadata = self.job.isAccount ? [:] : ["name": "\(self.job.name)"]
+        var metadata: Logger.Metadata = self.job.isAccountJob ? [:] : ["name": "\(self.job.name)"]
         metadata["authority"] = "\(self.job.authority)"
         switch outcome {
         case .account(let account) where self.isContactUpdate:
@@ -228,7 +230,7 @@ package struct CertificateOrder: Sendable {
         case .failed(let failure):
             metadata["reason"] = "\(failure.text)"
             logger.error(
-                self.job.isAccount ? "ACME account registration failed" : "certificate order failed",
+                self.job.isAccountJob ? "ACME account registration failed" : "certificate order failed",
                 metadata: metadata
             )
         case .dropped: break

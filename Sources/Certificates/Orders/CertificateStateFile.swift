@@ -91,7 +91,7 @@ struct CertificateStateFile: Sendable {
 struct CertificateFileContents: Sendable, Equatable {
     /// The maximum file size in bytes.
     static let maxSize = 256 << 20
-    private static let heading = Array("apus certificates 1".utf8)
+    private static let headerLine = Array("apus certificates 1".utf8)
 
     /// Why a file cannot be used.
     enum ParseError: Error, Equatable {
@@ -106,7 +106,7 @@ struct CertificateFileContents: Sendable, Equatable {
 
     /// The serialized state file, including its header and checksum lines.
     var bytes: [UInt8] {
-        var text = Self.heading + [UInt8(ascii: "\n")]
+        var text = Self.headerLine + [UInt8(ascii: "\n")]
         let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines
         for line in lines { text += line + [UInt8(ascii: "\n")] }
         return text + Self.checksumLine(of: text[...], lines: lines.count) + [UInt8(ascii: "\n")]
@@ -132,7 +132,7 @@ extension CertificateFileContents {
         guard Array(lines[last]) == Self.checksumLine(of: bytes[..<lines[last].startIndex], lines: last - 1) else {
             throw .damaged
         }
-        guard Array(lines[0]) == Self.heading else { throw .newerFormat }
+        guard Array(lines[0]) == Self.headerLine else { throw .newerFormat }
         records = []
         for line in lines[1..<last] {
             if let record = CanonicalJSON.decode(SharedRecord.self, from: Array(line)) {

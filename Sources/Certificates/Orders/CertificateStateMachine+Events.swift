@@ -16,8 +16,8 @@ extension CertificateStateMachine {
             guard !isJoined else { return }
             isJoined = true
             joinedAt = now
-            if otherMembers.isEmpty { markSynchronized() } else { pullFromAll() }
-        case .announced(let digest, let member): compare(digest, of: member)
+            if otherMembers.isEmpty { markSynchronized() } else { pullFromAllMembers() }
+        case .announced(let digest, let member): compareDigest(digest, of: member)
         case .pulled(let records, let member): receive(records, from: member)
         case .timer: break
         case .clock(let time): correctClock(time)
@@ -33,9 +33,9 @@ extension CertificateStateMachine {
 
     private mutating func correctClock(_ time: Int) {
         let offset = time - (wallClockSeconds - clockOffset)
-        let new = abs(offset) > Self.clockTolerance ? offset : 0
+        let new = abs(offset) > Self.maxClockSkewSeconds ? offset : 0
         // Ignore small changes, which are caused by varying response latency.
-        guard abs(new - clockOffset) > Self.clockTolerance || new == 0 && clockOffset != 0 else { return }
+        guard abs(new - clockOffset) > Self.maxClockSkewSeconds || new == 0 && clockOffset != 0 else { return }
         wallClockSeconds += new - clockOffset
         clockOffset = new
         effects.append(.clockSkew(new))
@@ -62,19 +62,19 @@ extension CertificateStateMachine {
             write(account, at: job.authority)
             updateOrderState(job) { $0 = ACMEOrderState() }
         case .issued(let certificate):
-            write(certificate, about: job.certificateSubject, tieBreaker: UInt64(max(0, certificate.notAfter)))
+            write(certificate, about: job.certificateRecordKey, tieBreaker: UInt64(max(0, certificate.notAfter)))
             updateOrderState(job) { $0 = ACMEOrderState() }
             renewalInfoDueAt[job] = now
         case .failed(let failure):
             let (wall, certificate) = (wallClockSeconds, certificateInUse(for: job))
             if let url = failure.closedAccountURL, accounts[job.authority]?.url == url {
-                write(SharedAccount.closed, about: SharedAccount.subject(job.authority))
+                write(SharedAccount.tombstone, about: SharedAccount.recordKey(job.authority))
             }
             updateOrderState(job) { orderState in
                 orderState.owner = nil
                 orderState.keyAuthorizations = nil
                 orderState.failures += 1
-                let isOrderOver = !failure.isTemporary || orderState.failures.isMultiple(of: Self.failuresPerOrder)
+                let isOrderOver = !failure.isTemporary || orderState.failures.isMultiple(of: Self.maxFailuresPerOrder)
                 if isOrderOver { (orderState.order, orderState.key) = (nil, nil) }
                 orderState.error = failure.text
                 let asked = failure.retryAfter.map { Int($0.components.seconds) + 1 } ?? 0
@@ -82,7 +82,8 @@ extension CertificateStateMachine {
                 orderState.retryAt =
                     wall + max(failure.isTemporary ? min(pause, Self.maxTemporaryBackoff) : pause, asked)
                 orderState.failedSettings =
-                    (orderState.failedSettings ?? []).filter { $0 != settings }.suffix(Self.maxTriedSettings - 1) + [
+                    (orderState.failedSettings ?? []).filter { $0 != settings }.suffix(Self.maxFailedSettingsHashes - 1)
+                    + [
                         settings
                     ]
             }
@@ -107,7 +108,7 @@ extension CertificateStateMachine {
     ///
     /// For an account job, that is the one that expires first.
     private func certificateInUse(for job: CertificateJob) -> IssuedCertificate? {
-        job.isAccount
+        job.isAccountJob
             ? published?.certificates.values.min { $0.notAfter < $1.notAfter } : published?.certificates[job.name]
     }
 
@@ -145,14 +146,14 @@ extension CertificateStateMachine {
 
     private mutating func write(_ account: SharedAccount, at authority: String) {
         guard accounts[authority] != account else { return }
-        write(account, about: SharedAccount.subject(authority))
+        write(account, about: SharedAccount.recordKey(authority))
     }
 
     /// Updates the replicated order state of a certificate job.
     mutating func updateOrderState(_ job: CertificateJob, _ edit: (inout ACMEOrderState) -> Void) {
         var orderState = orderStates[job] ?? ACMEOrderState()
         edit(&orderState)
-        write(orderState, about: job.orderStateSubject)
+        write(orderState, about: job.orderStateRecordKey)
     }
 
     /// Writes a new version of the replicated record with the key `subject`.
@@ -162,7 +163,7 @@ extension CertificateStateMachine {
         let record = SharedRecord(subject: subject, generation: generation, tieBreaker: tieBreaker, text: text)
         guard apply(record) else { return }
         needsSaving = true
-        if isShared { needsAnnouncement = true }
+        if isSharedWithCluster { needsDigestBroadcast = true }
     }
 
     /// Stores and applies a record, unless the stored record with the same subject supersedes it.
@@ -171,7 +172,7 @@ extension CertificateStateMachine {
     mutating func apply(_ record: SharedRecord) -> Bool {
         guard store.store(record) else { return false }
         needsPublishing = true
-        needsReview = true
+        needsScheduling = true
         let parts = record.subject.split(separator: " ", maxSplits: 2, omittingEmptySubsequences: false).map(
             String.init
         )

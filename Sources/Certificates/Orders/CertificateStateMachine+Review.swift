@@ -10,7 +10,7 @@ extension CertificateStateMachine {
     func dueAt(_ job: CertificateJob) -> Int? {
         guard let desired, desired.authority == job.authority else { return nil }
         let orderState = orderStates[job] ?? ACMEOrderState()
-        if job.isAccount {
+        if job.isAccountJob {
             return accounts[job.authority] == nil && !desired.names.isEmpty ? backoffEnd(orderState) : nil
         }
         guard accounts[job.authority] != nil else { return nil }
@@ -30,7 +30,7 @@ extension CertificateStateMachine {
 
     /// Whether all failed attempts used settings different from this node's.
     private func hasUntriedSettings(_ orderState: ACMEOrderState) -> Bool {
-        guard let tried = orderState.failedSettings, let desired, tried.count < Self.maxTriedSettings else {
+        guard let tried = orderState.failedSettings, let desired, tried.count < Self.maxFailedSettingsHashes else {
             return false
         }
         return !tried.contains(desired.settings)
@@ -39,18 +39,18 @@ extension CertificateStateMachine {
     /// Runs the job scheduler only if a certificate job may be due or relevant state has changed.
     ///
     /// Most messages from other members change nothing.
-    mutating func reviewWhenDue() {
-        if needsReview || nextReviewAt.map({ $0 <= now }) ?? false {
-            needsReview = false
-            reviewJobs()
-            nextReviewAt = nextWake
-        } else if let nextReviewAt {
-            wake(at: nextReviewAt)
+    mutating func scheduleJobsIfNeeded() {
+        if needsScheduling || nextSchedulingAt.map({ $0 <= now }) ?? false {
+            needsScheduling = false
+            scheduleJobs()
+            nextSchedulingAt = nextTimerAt
+        } else if let nextSchedulingAt {
+            wake(at: nextSchedulingAt)
         }
     }
 
     /// Checks all jobs and starts those that this node is responsible for.
-    private mutating func reviewJobs() {
+    private mutating func scheduleJobs() {
         guard let desired, isSynchronized else { return }
         updateContact(desired)
         for name in [""] + desired.names {
@@ -61,7 +61,7 @@ extension CertificateStateMachine {
                 continue
             }
             if due <= wallClockSeconds {
-                claimIfFirst(job)
+                claimJobIfEligible(job)
             } else {
                 releaseClaim(job)
                 // Wake at least hourly, since the wall clock may be adjusted.
@@ -87,30 +87,30 @@ extension CertificateStateMachine {
         dueSinceByJob[job] = nil
         guard claimTimeByJob.removeValue(forKey: job) != nil else { return }
         // Releasing the claim lets this node claim another certificate job.
-        needsReview = true
+        needsScheduling = true
         if orderStates[job]?.owner == localMemberName { updateOrderState(job) { $0.owner = nil } }
     }
 
     /// Claims a due certificate job once higher-ranked members have had time to claim it.
-    private mutating func claimIfFirst(_ job: CertificateJob) {
+    private mutating func claimJobIfEligible(_ job: CertificateJob) {
         let orderState = orderStates[job] ?? ACMEOrderState()
         if let claimedAt = claimTimeByJob[job] {
             guard orderState.owner == localMemberName else {
                 // Another member claimed the same certificate job and won.
                 claimTimeByJob[job] = nil
                 dueSinceByJob[job] = nil
-                needsReview = true
-                return claimIfFirst(job)
+                needsScheduling = true
+                return claimJobIfEligible(job)
             }
-            if hasDNSConflict(job) { return resolveConflict(job, claimedAt: claimedAt) }
-            return beginWhenSettled(job, claimedAt: claimedAt)
+            if hasDNSConflict(job) { return resolveDNSConflict(job, claimedAt: claimedAt) }
+            return startJobOnceClaimConfirmed(job, claimedAt: claimedAt)
         }
         guard !hasDNSConflict(job) else {
             dueSinceByJob[job] = nil
             return
         }
         if let owner = orderState.owner, owner != localMemberName, otherMembers.contains(owner) {
-            let end = (lastChangeByJob[job] ?? now) + Self.abandonTimeout
+            let end = (lastChangeByJob[job] ?? now) + Self.stalledJobTimeout
             if now < end {
                 dueSinceByJob[job] = nil
                 return wake(at: end)
@@ -124,18 +124,18 @@ extension CertificateStateMachine {
         let own = localMemberName
         updateOrderState(job) { $0.owner = own }
         claimTimeByJob[job] = now
-        beginWhenSettled(job, claimedAt: now)
+        startJobOnceClaimConfirmed(job, claimedAt: now)
     }
 
     /// Whether any member is ordering a certificate that uses the same DNS-01 record.
     ///
     /// Hooks may overwrite the record, and CAs may cache it.
     private mutating func hasDNSConflict(_ job: CertificateJob) -> Bool {
-        guard let desired, desired.challenges == [.dns], !job.isAccount else { return false }
+        guard let desired, desired.challenges == [.dns], !job.isAccountJob else { return false }
         return conflictingJobs(of: job, desired).contains { sibling in
             if runningJobs[sibling] != nil || claimTimeByJob[sibling] != nil { return true }
             guard let owner = orderStates[sibling]?.owner, otherMembers.contains(owner) else { return false }
-            let end = (lastChangeByJob[sibling] ?? now) + Self.abandonTimeout
+            let end = (lastChangeByJob[sibling] ?? now) + Self.stalledJobTimeout
             if now < end { wake(at: end) }
             return now < end
         }
@@ -156,7 +156,7 @@ extension CertificateStateMachine {
     /// Resolves claims on two certificates that share a DNS-01 record: the name that sorts last wins.
     ///
     /// The winner yields too if the other claim is not withdrawn, since that order has then started.
-    private mutating func resolveConflict(_ job: CertificateJob, claimedAt: Duration) {
+    private mutating func resolveDNSConflict(_ job: CertificateJob, claimedAt: Duration) {
         let end = claimedAt + Self.claimTimeout
         let isLast = desired.map { conflictingJobs(of: job, $0).allSatisfy { $0 < job } } ?? true
         if isLast, now < end { return wake(at: end) }
@@ -173,10 +173,10 @@ extension CertificateStateMachine {
     }
 
     /// Starts a claimed job once no competing claim is possible.
-    private mutating func beginWhenSettled(_ job: CertificateJob, claimedAt: Duration) {
+    private mutating func startJobOnceClaimConfirmed(_ job: CertificateJob, claimedAt: Duration) {
         let isAlone = otherMembers.isEmpty
         let end = isAlone ? joinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
-        guard !isShared || !isAlone && isReplicated(job) || now >= end else { return wake(at: end) }
+        guard !isSharedWithCluster || !isAlone && isReplicated(job) || now >= end else { return wake(at: end) }
         claimTimeByJob[job] = nil
         runningJobs[job] = desired?.settings ?? ""
         let (orderState, account, before) = (
@@ -189,7 +189,7 @@ extension CertificateStateMachine {
                     account: account,
                     key: orderState.key,
                     order: orderState.key == nil ? nil : orderState.order,
-                    challenges: challenges(for: job),
+                    challenges: challengeTypes(for: job),
                     replaces: before?.account == account?.url ? before?.identifier : nil
                 )
             )
@@ -200,7 +200,7 @@ extension CertificateStateMachine {
     ///
     /// After a failure, attempts alternate between single types, because CAs rate-limit failed validations. A forced
     /// renewal or a settings change enables both again.
-    func challenges(for job: CertificateJob) -> [ACMEOrderMachine.ChallengeType] {
+    func challengeTypes(for job: CertificateJob) -> [ACMEOrderMachine.ChallengeType] {
         let last = certificates[job]?.challengeType
         let possible = desired?.challenges ?? []
         let sorted = possible.filter { $0.rawValue == last } + possible.filter { $0.rawValue != last }
@@ -237,7 +237,7 @@ package struct CertificateStatus: Sendable, Equatable {
     package var notAfter: Int?
     /// When the next order is due, which is never in the past.
     package var nextOrderAt: Int?
-    package var orderedBy: String?
+    package var orderingMember: String?
     /// The number of failed orders since a certificate was last issued.
     package var failures: Int
     /// Why the last attempt failed.
@@ -251,14 +251,14 @@ extension CertificateStateMachine {
     var desiredState: DesiredState? { desired }
 
     /// The domain names that have no certificate yet, or nil if ACME is not used.
-    var pendingNames: [String]? {
+    var domainsWithoutCertificate: [String]? {
         desired.flatMap { desired in
             desired.names.isEmpty ? nil : desired.names.filter { published?.certificates[$0] == nil }
         }
     }
 
     /// The domain names whose last ACME order failed.
-    var failingNames: [String] {
+    var domainsWithFailedOrder: [String] {
         desired.map { desired in
             desired.names.filter { orderStates[CertificateJob(authority: desired.authority, name: $0)]?.error != nil }
         } ?? []
@@ -278,10 +278,10 @@ extension CertificateStateMachine {
                 issuer: certificate?.issuer,
                 notAfter: certificate?.notAfter,
                 nextOrderAt: due.map { max($0, wallClockSeconds) },
-                orderedBy: orderState.owner,
+                orderingMember: orderState.owner,
                 failures: max(orderState.failures, accounts[desired.authority] == nil ? account?.failures ?? 0 : 0),
                 error: orderState.error ?? (accounts[desired.authority] == nil ? account?.error : nil),
-                challengeType: (challenges(for: job).first ?? .http).rawValue
+                challengeType: (challengeTypes(for: job).first ?? .http).rawValue
             )
         }
     }

@@ -13,27 +13,27 @@ extension CertificateStateMachine {
         guard !new.isEmpty else { return }
         // After a partition each side may have records that the other one lacks.
         for member in new { pull(from: member) }
-        if isShared, !store.records.isEmpty { needsAnnouncement = true }
+        if isSharedWithCluster, !store.records.isEmpty { needsDigestBroadcast = true }
     }
 
-    mutating func pullFromAll() {
+    mutating func pullFromAllMembers() {
         for member in otherMembers { pull(from: member) }
     }
 
     /// Compares another member's record digest with the local one, and pulls if they differ.
-    mutating func compare(_ digest: UInt64, of member: String) {
+    mutating func compareDigest(_ digest: UInt64, of member: String) {
         guard otherMembers.contains(member) else { return }
         guard digest == store.digest else { return pull(from: member) }
-        recordHolder(member, having: nil)
+        recordAcknowledgment(member, having: nil)
         // The member may be waiting to hear that this node has the same records.
-        if announcedDigest != digest { needsAnnouncement = true }
+        if announcedDigest != digest { needsDigestBroadcast = true }
     }
 
     /// Records that a member has the certificate records with these hashes, or all local records if `hashes` is nil.
-    mutating func recordHolder(_ member: String, having hashes: Set<UInt64>?) {
+    mutating func recordAcknowledgment(_ member: String, having hashes: Set<UInt64>?) {
         for job in Set(claimTimeByJob.keys).union(pendingReplications.keys) {
-            guard let hash = store.hash(of: job.orderStateSubject), hashes?.contains(hash) ?? true else { continue }
-            if acknowledgingMembers[job, default: []].insert(member).inserted { needsReview = true }
+            guard let hash = store.hash(of: job.orderStateRecordKey), hashes?.contains(hash) ?? true else { continue }
+            if acknowledgingMembers[job, default: []].insert(member).inserted { needsScheduling = true }
         }
     }
 
@@ -42,7 +42,7 @@ extension CertificateStateMachine {
             membersToPullAgain.insert(member)
             return
         }
-        effects.append(.pull(from: member, having: store.fingerprints))
+        effects.append(.pull(from: member, having: store.recordHashes))
     }
 
     mutating func receive(_ records: [SharedRecord]?, from member: String) {
@@ -62,7 +62,7 @@ extension CertificateStateMachine {
     mutating func markSynchronized() {
         guard !isSynchronized else { return }
         isSynchronized = true
-        needsReview = true
+        needsScheduling = true
         effects.append(.synchronized)
     }
 

@@ -138,34 +138,34 @@ struct CertificateStateMachine: Sendable {
     /// How long each member has to claim a job before the next in rank may.
     static let claimDelayPerRank = Duration.seconds(10)
     /// After this long without progress a job counts as abandoned, even if its member is alive.
-    static let abandonTimeout = Duration.seconds(900)
+    static let stalledJobTimeout = Duration.seconds(900)
     /// The longest interval between progress reports of a waiting job.
     static let progressInterval = Duration.seconds(300)
     /// The number of failed attempts after which an order is replaced.
     ///
     /// Some orders take a day, and some never finish.
-    static let failuresPerOrder = 8
+    static let maxFailuresPerOrder = 8
     /// The number of distinct ACME settings that may fail before the backoff also applies to untried ones.
     ///
     /// Each member may have different settings.
-    static let maxTriedSettings = 32
+    static let maxFailedSettingsHashes = 32
     /// The maximum backoff in seconds after a temporary failure.
     static let maxTemporaryBackoff = 3_600
     /// How long validation is delayed for members that do not acknowledge the challenge responses.
     static let replicationTimeout = Duration.seconds(2)
     /// The minimum interval between digest announcements.
-    static let announceInterval = Duration.milliseconds(50)
+    static let digestBroadcastInterval = Duration.milliseconds(50)
     /// The clock skew, in seconds, above which the ACME server's time is used.
-    static let clockTolerance = 300
+    static let maxClockSkewSeconds = 300
 
     var localMemberName: String
     /// Whether certificates are shared with a cluster, so other members may exist.
-    let isShared: Bool
+    let isSharedWithCluster: Bool
     var now = Duration.zero
     /// Unix seconds, corrected to the ACME server's clock once that is known.
     var wallClockSeconds = 0
     var clockOffset = 0
-    var store = RecordStore()
+    var store = CertificateRecordStore()
     /// The decoded account records, by ACME directory URL.
     var accounts: [String: SharedAccount] = [:]
     var certificates: [CertificateJob: IssuedCertificate] = [:]
@@ -201,16 +201,16 @@ struct CertificateStateMachine: Sendable {
     /// When to poll each certificate's renewal information next.
     var renewalInfoDueAt: [CertificateJob: Duration] = [:]
     /// Whether anything that affects certificate job scheduling has changed since the scheduler last ran.
-    var needsReview = true
+    var needsScheduling = true
     /// The time of the next job scheduler run, unless a state change triggers one sooner.
-    var nextReviewAt: Duration?
-    var needsAnnouncement = false
-    var announcedAt = Duration.seconds(-1)
+    var nextSchedulingAt: Duration?
+    var needsDigestBroadcast = false
+    var lastDigestBroadcastAt = Duration.seconds(-1)
     var announcedDigest: UInt64?
     var needsSaving = false
     var needsPublishing = true
     var published: Published?
-    var nextWake: Duration?
+    var nextTimerAt: Duration?
     var effects: [Effect] = []
 
     /// Processes an event.
@@ -221,7 +221,7 @@ struct CertificateStateMachine: Sendable {
         switch event {
         // These events rarely change anything, so their handlers set `needsScheduling` themselves.
         case .announced, .pulled, .timer: break
-        default: needsReview = true
+        default: needsScheduling = true
         }
         handle(event)
         return finish()
@@ -236,9 +236,11 @@ struct CertificateStateMachine: Sendable {
         from member: String
     ) -> (answer: [UInt8], effects: [Effect]) {
         advance(to: moment)
-        let known = RecordExchange.hashes(of: query)
-        recordHolder(member, having: known)
-        return (CanonicalJSON.encode(store.missingRecords(from: known, maxSize: RecordExchange.maxSize)), finish())
+        let known = CertificateSyncCodec.decodeRequest(of: query)
+        recordAcknowledgment(member, having: known)
+        return (
+            CanonicalJSON.encode(store.missingRecords(from: known, maxSize: CertificateSyncCodec.maxSize)), finish()
+        )
     }
 
     private mutating func advance(to moment: EventTime) {
@@ -247,29 +249,29 @@ struct CertificateStateMachine: Sendable {
     }
 
     private mutating func finish() -> [Effect] {
-        nextWake = nil
-        reviewWhenDue()
+        nextTimerAt = nil
+        scheduleJobsIfNeeded()
         completeReplications()
         publish()
         if needsSaving {
             needsSaving = false
             effects.append(.persist(Array(store.records.values)))
         }
-        if needsAnnouncement {
-            if now - announcedAt >= Self.announceInterval {
-                (needsAnnouncement, announcedAt, announcedDigest) = (false, now, store.digest)
+        if needsDigestBroadcast {
+            if now - lastDigestBroadcastAt >= Self.digestBroadcastInterval {
+                (needsDigestBroadcast, lastDigestBroadcastAt, announcedDigest) = (false, now, store.digest)
                 effects.append(.announce(store.digest))
             } else {
-                wake(at: announcedAt + Self.announceInterval)
+                wake(at: lastDigestBroadcastAt + Self.digestBroadcastInterval)
             }
         }
-        if let nextWake { effects.append(.wake(at: max(nextWake, now + .milliseconds(1)))) }
+        if let nextTimerAt { effects.append(.wake(at: max(nextTimerAt, now + .milliseconds(1)))) }
         defer { effects = [] }
         return effects
     }
 
     /// Requests a timer event at this time or earlier.
-    mutating func wake(at time: Duration) { nextWake = min(nextWake ?? time, time) }
+    mutating func wake(at time: Duration) { nextTimerAt = min(nextTimerAt ?? time, time) }
 
     private mutating func publish() {
         guard needsPublishing else { return }

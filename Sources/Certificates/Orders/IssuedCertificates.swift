@@ -133,7 +133,7 @@ package final class IssuedCertificates: Sendable {
             let substitutes = known.filter { !names.contains($0.key) }.sorted { $0.key < $1.key }.map(\.value)
             for identity in identities + substitutes where missing.contains(where: identity.names.contains) {
                 missing.removeAll(where: identity.names.contains)
-                if !identities.contains(where: { $0.isSame(as: identity) }) { identities.append(identity) }
+                if !identities.contains(where: { $0.hasSameContent(as: identity) }) { identities.append(identity) }
             }
         }
         missing = Array(missing.prefix(Self.maxPlaceholderNames))

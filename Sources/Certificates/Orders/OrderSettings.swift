@@ -6,27 +6,27 @@ import Glibc
 /// The local settings that affect ACME orders: the `certificates` section and the files it references.
 struct OrderSettings: Sendable {
     /// The maximum number of bytes read per file, since hook programs may be large.
-    private static let maxSize = 1 << 20
+    private static let maxFileSize = 1 << 20
 
     let section: ACMESettings
     /// A hash of the section and its files.
     ///
     /// If it changes, the cause of a failure may have been fixed.
     let fingerprint: String
-    private let stamps: [FileStamp?]
+    private let fileStamps: [FileStamp?]
 
     /// Captures the current settings; blocks on file I/O.
     init(_ section: ACMESettings) {
         self.section = section
         let files = section.files
         // Stat the files before reading them, so that a concurrent change is detected by the next check.
-        self.stamps = files.map { FileStamp(path: $0) }
-        self.fingerprint = Self.fingerprint("\(section)", files.map(Self.content))
+        self.fileStamps = files.map { FileStamp(path: $0) }
+        self.fingerprint = Self.fingerprint("\(section)", files.map(Self.fileFingerprint))
     }
 
     /// Whether the section and its files are unchanged; blocks on file I/O.
     func isCurrent(_ section: ACMESettings) -> Bool {
-        self.section == section && self.stamps == section.files.map { FileStamp(path: $0) }
+        self.section == section && self.fileStamps == section.files.map { FileStamp(path: $0) }
     }
 
     func fingerprint(for names: [String]) -> String { Self.fingerprint(self.fingerprint, names) }
@@ -36,9 +36,9 @@ struct OrderSettings: Sendable {
     }
 
     /// Returns a string that changes with a file's content and permissions.
-    private static func content(_ path: String) -> String {
+    private static func fileFingerprint(_ path: String) -> String {
         do throws(FileReadError) {
-            let file = try FileContents(path: path, maxSize: self.maxSize, isRegular: true)
+            let file = try FileContents(path: path, maxSize: self.maxFileSize, isRegular: true)
             let hash = Base64.text(of: SHA256.hash(file.bytes), as: .url)
             return "\(file.status.st_mode) \(file.status.st_size) \(hash)"
         } catch {

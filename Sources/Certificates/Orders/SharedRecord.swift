@@ -25,7 +25,7 @@ struct SharedRecord: Codable, Sendable, Hashable {
     }
 
     /// Whether this record supersedes another with the same subject.
-    func wins(over other: SharedRecord) -> Bool {
+    func supersedes(over other: SharedRecord) -> Bool {
         (generation, tieBreaker, text) > (other.generation, other.tieBreaker, other.text)
     }
 
@@ -37,11 +37,11 @@ struct SharedRecord: Codable, Sendable, Hashable {
 }
 
 /// One member's copy of the shared records.
-struct RecordStore: Sendable {
+struct CertificateRecordStore: Sendable {
     /// The maximum number of records.
     ///
     /// A name needs two per CA, so this is enough for 15,000 names.
-    static let maxCount = 30_000
+    static let maxRecordCount = 30_000
     /// The maximum size of a record's JSON in bytes.
     static let maxRecordSize = 64 << 10
     /// The highest record generation accepted, which leaves room to increment it without overflow.
@@ -60,8 +60,8 @@ struct RecordStore: Sendable {
             record.generation <= Self.maxGeneration
         else { return false }
         if let present = records[record.subject] {
-            guard record.wins(over: present) else { return false }
-        } else if records.count >= Self.maxCount {
+            guard record.supersedes(over: present) else { return false }
+        } else if records.count >= Self.maxRecordCount {
             return false
         }
         let hash = record.hash
@@ -74,7 +74,7 @@ struct RecordStore: Sendable {
     /// Returns the hash of the record with the key `subject`, or nil if there is none.
     func hash(of subject: String) -> UInt64? { hashes[subject] }
 
-    var fingerprints: [UInt64] { Array(hashes.values) }
+    var recordHashes: [UInt64] { Array(hashes.values) }
 
     /// Returns the records whose hashes are not in `known`, up to the response size limit.
     func missingRecords(from known: Set<UInt64>, maxSize: Int) -> [SharedRecord] {
@@ -90,7 +90,7 @@ struct RecordStore: Sendable {
 }
 
 /// Encodes and decodes the messages with which members sync certificate records.
-enum RecordExchange {
+enum CertificateSyncCodec {
     /// The maximum response size in bytes, unless a single record is larger.
     static let maxSize = 1 << 20
 
@@ -99,7 +99,7 @@ enum RecordExchange {
         hashes.flatMap { hash in (0..<8).map { UInt8(truncatingIfNeeded: hash >> ($0 * 8)) } }
     }
 
-    static func hashes(of request: [UInt8]) -> Set<UInt64> {
+    static func decodeRequest(of request: [UInt8]) -> Set<UInt64> {
         var hashes: Set<UInt64> = []
         for start in stride(from: 0, to: request.count - 7, by: 8) {
             var hash: UInt64 = 0
@@ -110,7 +110,7 @@ enum RecordExchange {
     }
 
     /// Decodes a pull response; returns nil if it is invalid.
-    static func records(of response: [UInt8]) -> [SharedRecord]? {
+    static func decodeResponse(of response: [UInt8]) -> [SharedRecord]? {
         CanonicalJSON.decode([SharedRecord].self, from: response)
     }
 }
@@ -127,15 +127,15 @@ struct CertificateJob: Hashable, Sendable, Comparable {
         (one.authority, one.name) < (other.authority, other.name)
     }
 
-    var isAccount: Bool { name.isEmpty }
+    var isAccountJob: Bool { name.isEmpty }
     var names: [String] { Self.names(of: name) }
     /// The domains that hold the DNS-01 records, such as `example.com` for `*.example.com`.
     var challengeDomains: Set<String> { Set(names.map { $0.hasPrefix("*.") ? String($0.dropFirst(2)) : $0 }) }
 
     static func names(of text: String) -> [String] { text.split(separator: " ").map(String.init) }
 
-    var orderStateSubject: String { "course \(authority) \(name)" }
-    var certificateSubject: String { "certificate \(authority) \(name)" }
+    var orderStateRecordKey: String { "course \(authority) \(name)" }
+    var certificateRecordKey: String { "certificate \(authority) \(name)" }
 }
 
 /// The cluster's ACME account.
@@ -155,12 +155,12 @@ struct SharedAccount: Codable, Sendable, Equatable {
     /// The thumbprint of the account's public key; nil when the key is not valid.
     var thumbprint: String? { SigningKey(pem: Array(key.utf8)).map { ACMEAccountKey(key: $0, url: url).thumbprint } }
 
-    static func subject(_ authority: String) -> String { "account \(authority)" }
+    static func recordKey(_ authority: String) -> String { "account \(authority)" }
 
     /// The tombstone for a closed account, which no release decodes as an account.
     ///
     /// Records are never removed.
-    static let closed: [String: String] = [:]
+    static let tombstone: [String: String] = [:]
 }
 
 struct IssuedCertificate: Codable, Sendable, Equatable {

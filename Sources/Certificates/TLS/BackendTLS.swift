@@ -27,13 +27,13 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         let anchors: TrustAnchors?
         let context: NIOSSLContext
         /// The TLS context without ALPN for TCP listeners; nil if none uses the pool.
-        let streamContext: NIOSSLContext?
+        let tcpProxyContext: NIOSSLContext?
         /// An HTTP/1.1-only context.
         ///
         /// Set only if ``context`` may negotiate HTTP/2.
         let http1Context: NIOSSLContext?
         /// The file stamp of the system CA bundle, if it is used.
-        let systemStamp: FileStamp?
+        let systemCABundleStamp: FileStamp?
     }
 
     /// Loads the files, blocking.
@@ -100,14 +100,14 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     ///   - isHTTP1: Whether to use HTTP/1.1 regardless of the pool's protocol.
     /// - Returns: The first handler of the pipeline.
     /// - Throws: `NIOSSLExtraError` for an invalid SNI name, which a validated configuration cannot contain.
-    package func handler(
+    package func makeTLSHandler(
         for endpoint: Endpoint,
         host: String? = nil,
         isStream: Bool = false,
         isHTTP1: Bool = false
     ) throws -> NIOSSLClientHandler {
         let current = self.current.withLockedValue { $0 }
-        let context = (isStream ? current.streamContext : isHTTP1 ? current.http1Context : nil) ?? current.context
+        let context = (isStream ? current.tcpProxyContext : isHTTP1 ? current.http1Context : nil) ?? current.context
         let sni = self.serverName(of: endpoint, host: host)
         if let anchors = current.anchors {
             return try NIOSSLClientHandler(context: context, serverHostname: sni) { chain, promise in
@@ -132,7 +132,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         }
     }
 
-    package func expiryNotices(at now: Int) -> [String] {
+    package func expiryWarnings(at now: Int) -> [String] {
         let current = self.current.withLockedValue { $0 }
         let source = self.configured.caFile ?? self.configured.supplied?.name
         return (current.identity.map { ExpiryWarning.messages($0.files.certificate, $0.chain, at: now) } ?? [])
@@ -172,16 +172,20 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         // Inline certificates change only with the settings.
         if configured.supplied != nil, let previous { return previous }
         let identity = try configured.certificate.map { try TLSIdentity($0) } ?? configured.supplied?.identity
-        let caCertificates = try configured.caFile.map { try TLSIdentity.chain(of: $0) } ?? configured.supplied?.anchors
+        let caCertificates =
+            try configured.caFile.map { try TLSIdentity.readChain(of: $0) } ?? configured.supplied?.anchors
         let isSame =
             switch (previous?.identity, identity) {
             case (nil, nil): true
-            case (let before?, let now?): before.isSame(as: now)
+            case (let before?, let now?): before.hasSameContent(as: now)
             default: false
             }
         // Stat the bundle before NIOSSL reads it, so that the next check notices a change in between.
-        let systemStamp = configured.usesSystemTrustStore ? SystemTrustStore.path.flatMap { FileStamp(path: $0) } : nil
-        if let previous, isSame, previous.caCertificates == caCertificates, previous.systemStamp == systemStamp {
+        let systemCABundleStamp =
+            configured.usesSystemTrustStore ? SystemTrustStore.path.flatMap { FileStamp(path: $0) } : nil
+        if let previous, isSame, previous.caCertificates == caCertificates,
+            previous.systemCABundleStamp == systemCABundleStamp
+        {
             return previous
         }
         func context(_ protocols: [String]) throws -> NIOSSLContext {
@@ -192,9 +196,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
             caCertificates: caCertificates,
             anchors: caCertificates.flatMap { TrustAnchors($0, depth: configured.verifyDepth) },
             context: try context(configured.protocols),
-            streamContext: configured.carriesRawTCP ? try context([]) : nil,
+            tcpProxyContext: configured.carriesRawTCP ? try context([]) : nil,
             http1Context: configured.protocols.contains("h2") ? try context(["http/1.1"]) : nil,
-            systemStamp: systemStamp
+            systemCABundleStamp: systemCABundleStamp
         )
     }
 

@@ -31,12 +31,12 @@ package struct BackendTLSError {
         } else if text.contains("CERTIFICATE_VERIFY_FAILED") {
             self.kind = .certificate
             self.text = "TLS: backend certificate is expired, not yet valid or issued by an untrusted CA"
-        } else if let alert = Self.alert(in: text) {
+        } else if let alert = Self.alertName(in: text) {
             self.kind = .alert
             self.text = "TLS: backend sent alert \(alert)\(Self.remedy(alert))"
         } else if text.contains("EOF during handshake") {
             self.kind = .version
-            self.text = Self.closedMessage
+            self.text = Self.closedDuringHandshakeMessage
         } else {
             self.kind = .version
             self.text = "TLS: not supported by the backend, or no version or cipher suite in common"
@@ -48,10 +48,11 @@ package struct BackendTLSError {
         if case ChannelError.connectTimeout? = error {
             return "TLS: handshake timed out; this port may not use TLS"
         }
-        return self.closedMessage
+        return self.closedDuringHandshakeMessage
     }
 
-    private static let closedMessage = "TLS: connection closed during the handshake; this port may not use TLS"
+    private static let closedDuringHandshakeMessage =
+        "TLS: connection closed during the handshake; this port may not use TLS"
 
     /// Returns the usual cause and remedy of an alert, or an empty string if it is self-explanatory.
     private static func remedy(_ alert: String) -> String {
@@ -67,7 +68,7 @@ package struct BackendTLSError {
     }
 
     /// Extracts the alert name, such as `bad_certificate` from `SSLV3_ALERT_BAD_CERTIFICATE`.
-    private static func alert(in text: String) -> String? {
+    private static func alertName(in text: String) -> String? {
         let mark = "_ALERT_"
         var rest = Substring(text)
         while !rest.isEmpty, !rest.hasPrefix(mark) { rest.removeFirst() }

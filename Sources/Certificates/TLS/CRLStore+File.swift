@@ -7,7 +7,7 @@ extension CRLStore {
     /// The size limit in bytes.
     ///
     /// CRLs with a million entries take about 64 MB in PEM.
-    private static let maxSize = 64 << 20
+    private static let maxFileSize = 64 << 20
 
     /// Loads a listener's CRL file, or returns nil if none is configured; blocks.
     init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFileError) {
@@ -16,7 +16,7 @@ extension CRLStore {
     }
 
     private init(path: String, _ authorities: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
-        let content = try FileContent(path: path, maxSize: Self.maxSize)
+        let content = try FileContent(path: path, maxSize: Self.maxFileSize)
         do throws(LoadError) {
             try self.init(content.bytes, of: authorities.compactMap { try? $0.toDERBytes() })
         } catch {
@@ -37,16 +37,16 @@ extension CRLStore {
         -> [FileProblem]
     {
         // Errors in the CA file are reported when that file is checked.
-        guard let authorities = try? TLSIdentity.chain(of: file) else { return [] }
+        guard let authorities = try? TLSIdentity.readChain(of: file) else { return [] }
         let lists = try Self(path: path, authorities, of: file)
         return lists.caStatuses.flatMap { authority in
-            let limits = authority.limitations.map { limit in
+            let limits = authority.incompleteReasons.map { limit in
                 FileProblem(
                     "\(path): a CRL of \(authority.name) \(limit.text), so it is not a full CRL",
                     isWarning: true
                 )
             }
-            let rejection = authority.rejection(at: now).map { reason in
+            let rejection = authority.clientRejectionReason(at: now).map { reason in
                 FileProblem("\(path): \(reason)", isWarning: !isStrict || authority.nextUpdate == nil)
             }
             return limits + [rejection].compactMap(\.self)
@@ -54,16 +54,16 @@ extension CRLStore {
     }
 
     /// Returns the reasons why all clients of some CA are rejected at `now`, in Unix seconds.
-    func rejections(at now: Int) -> [String] {
-        self.caStatuses.filter { !$0.isUnchecked }.compactMap { $0.rejection(at: now) }
+    func clientRejectionReasons(at now: Int) -> [String] {
+        self.caStatuses.filter { !$0.skipsRevocationCheck }.compactMap { $0.clientRejectionReason(at: now) }
     }
 }
 
 extension CRLStore.CAStatus {
     /// Returns why all clients of this CA are rejected, or nil if they are not.
-    fileprivate func rejection(at now: Int) -> String? {
+    fileprivate func clientRejectionReason(at now: Int) -> String? {
         guard self.nextUpdate ?? 0 < now else { return nil }
-        if self.isUnchecked {
+        if self.skipsRevocationCheck {
             return
                 "there is no CRL of \(self.name), so revoked intermediate CAs go undetected; add its latest CRL"
         }
@@ -71,13 +71,13 @@ extension CRLStore.CAStatus {
             if let end = self.nextUpdate {
                 "the CRL of \(self.name) expired on \(UTCDateFormat.format(end))"
             } else {
-                "there is no \(self.limitations.isEmpty ? "" : "full ")CRL of \(self.name)"
+                "there is no \(self.incompleteReasons.isEmpty ? "" : "full ")CRL of \(self.name)"
             }
         return "\(problem), so its clients are rejected; add its latest CRL"
     }
 }
 
-extension CRLStore.Limitation {
+extension CRLStore.IncompleteReason {
     /// Describes how the CRL's scope is limited.
     fileprivate var text: String {
         switch self {

@@ -14,7 +14,7 @@ package final class CertificateSelector: Sendable {
     ///
     /// `ciphers` are the listener's TLS 1.2 suites.
     convenience init(_ identities: [TLSIdentity], ciphers: [String]) {
-        self.init(identities.map { ($0.names, $0.keyKind) }, ciphers: ciphers)
+        self.init(identities.map { ($0.names, $0.keyType) }, ciphers: ciphers)
     }
 
     /// Creates a selector from the certificates' names and key types.
@@ -70,7 +70,7 @@ package struct PresentedCertificate {
     let index: Int
     /// The last host checked, cached because most connections request only one.
     private var lastHost: [UInt8] = []
-    private var isLastMisdirected = false
+    private var isLastHostMisdirected = false
 
     package init(_ selector: CertificateSelector, index: Int) {
         self.selector = selector
@@ -81,11 +81,11 @@ package struct PresentedCertificate {
     package mutating func isMisdirected(_ host: UnsafeRawBufferPointer) -> Bool {
         if !host.elementsEqual(self.lastHost) {
             self.lastHost = Array(host)
-            self.isLastMisdirected = self.selector.isMisdirected(
+            self.isLastHostMisdirected = self.selector.isMisdirected(
                 String(decoding: host, as: UTF8.self),
                 than: self.index
             )
         }
-        return self.isLastMisdirected
+        return self.isLastHostMisdirected
     }
 }

@@ -29,13 +29,13 @@ extension [NIOSSLCertificate] {
     ///
     /// The first is identified by the path alone.
     func name(of index: Int, in path: String) -> String {
-        index == 0 ? path : "\(path): certificate \(index + 1) of \(self.count) (\(self[index].title))"
+        index == 0 ? path : "\(path): certificate \(index + 1) of \(self.count) (\(self[index].displayName))"
     }
 }
 
 extension NIOSSLCertificate {
     /// The common name, or else the first subject attribute, for messages.
-    var title: String {
+    var displayName: String {
         let names = self.subjectName
         return (names.last { $0.type == .commonName } ?? names.first).map { String($0.value.prefix(100)) } ?? "no name"
     }
@@ -43,7 +43,7 @@ extension NIOSSLCertificate {
 
 extension CRLStore.CAStatus {
     /// Returns the expiry warning for this CA's CRLs, if any.
-    func notice(_ path: String, at now: Int) -> String? {
+    func expiryWarning(_ path: String, at now: Int) -> String? {
         guard let end = self.nextUpdate, end < .max else { return nil }
         return ExpiryWarning.message("\(path): the CRL of \(self.name)", from: self.thisUpdate, to: end, at: now)
     }

@@ -24,7 +24,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         /// Set only if NIOSSL cannot verify against these CAs itself.
         let anchors: TrustAnchors?
         /// Trust anchors for HTTP/3 clients, which bypass NIOSSL; nil without HTTP/3 or client certificates.
-        let quicAnchors: TrustAnchors?
+        let quicTrustAnchors: TrustAnchors?
         /// The CRLs of the client CAs, if configured.
         var revocations: CRLStore?
         package let context: NIOSSLContext
@@ -40,9 +40,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         var generation: Int
 
         /// Whether a client with this SNI name, or without one, is rejected because no certificate matches.
-        package func rejects(_ name: String?) -> Bool {
+        package func rejectsServerName(_ name: String?) -> Bool {
             guard let known = self.allowedNames else { return false }
-            return name.map { known.index(for: $0) == nil } ?? !known.hasAddress
+            return name.map { known.index(for: $0) == nil } ?? !known.hasIPCertificate
         }
 
         /// The chain and the key of the certificate at an index, in DER.
@@ -53,7 +53,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             )
         }
 
-        package func handler(_ context: NIOSSLContext) -> NIOSSLServerHandler {
+        package func makeTLSHandler(_ context: NIOSSLContext) -> NIOSSLServerHandler {
             guard let anchors = self.anchors else { return NIOSSLServerHandler(context: context) }
             return NIOSSLServerHandler(context: context) { chain, promise in
                 promise.succeed(anchors.verify(chain, for: .client) ? .certificateVerified : .failed)
@@ -83,12 +83,12 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     }
 
     /// Whether the ACME certificates have changed since the snapshot was loaded.
-    package var isOutdated: Bool {
+    package var hasOutdatedACMECertificates: Bool {
         !self.configured.acmeNames.isEmpty && self.current.withLockedValue { $0.generation } != self.issued.generation
     }
 
     /// Ignores the latest change of ACME certificates and keeps those in use.
-    package func skipUpdate() {
+    package func skipACMEUpdate() {
         let generation = self.issued.generation
         self.current.withLockedValue { $0.generation = generation }
     }
@@ -121,8 +121,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     }
 
     /// Verifies an HTTP/3 client's DER chain at `now`, in Unix seconds, and returns the leaf if it is valid.
-    package func verified(_ chain: [[UInt8]], at now: Int) -> NIOSSLCertificate? {
-        guard self.snapshot.quicAnchors?.verify(chain, for: .client) == true,
+    package func verifyClientChain(_ chain: [[UInt8]], at now: Int) -> NIOSSLCertificate? {
+        guard self.snapshot.quicTrustAnchors?.verify(chain, for: .client) == true,
             let leaf = chain.first.flatMap({ try? NIOSSLCertificate(bytes: $0, format: .der) })
         else { return nil }
         return self.accepts(leaf, at: now) ? leaf : nil
@@ -142,21 +142,21 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// Returns the CRL problems that cause all of a CA's clients to be rejected, each at most hourly.
     ///
     /// `now` is in Unix seconds.
-    package func unloggedRejections(at now: Int) -> [String] {
+    package func crlProblemsToLog(at now: Int) -> [String] {
         guard let path = self.configured.clientCertificates?.crlFile else { return [] }
-        let reasons = self.current.withLockedValue { $0.revocations }?.rejections(at: now) ?? []
+        let reasons = self.current.withLockedValue { $0.revocations }?.clientRejectionReasons(at: now) ?? []
         return self.logThrottle.withLockedValue { $0.reasonsToLog(reasons.map { "\(path): \($0)" }, at: now) }
     }
 
     /// Returns expiry warnings, except for ACME certificates, which renew automatically.
-    package func expiryNotices(at now: Int) -> [String] {
+    package func expiryWarnings(at now: Int) -> [String] {
         let current = self.current.withLockedValue { $0 }
         var notices = current.identities.prefix(self.configured.certificates.count)
             .flatMap { ExpiryWarning.messages($0.files.certificate, $0.chain, at: now) }
         guard let clients = self.configured.clientCertificates else { return notices }
         notices += ExpiryWarning.messages(clients.caFile, current.caCertificates, at: now)
         let lists = current.revocations?.caStatuses ?? []
-        return notices + lists.compactMap { $0.notice(clients.crlFile ?? "", at: now) }
+        return notices + lists.compactMap { $0.expiryWarning(clients.crlFile ?? "", at: now) }
     }
 
     /// The expiry of each CA's CRLs in Unix seconds, by CA name.
@@ -233,11 +233,11 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         // yet.
         if identities.isEmpty { identities += [issued.defaultPlaceholder].compactMap(\.self) }
         identities += named
-        let caCertificates = try configured.clientCertificates.map { try TLSIdentity.chain(of: $0.caFile) } ?? []
+        let caCertificates = try configured.clientCertificates.map { try TLSIdentity.readChain(of: $0.caFile) } ?? []
         let revocations = try configured.clientCertificates.flatMap { try CRLStore($0, caCertificates) }
         if var previous, isReusable, previous.caCertificates == caCertificates,
             previous.identities.count == identities.count,
-            zip(previous.identities, identities).allSatisfy({ $0.isSame(as: $1) })
+            zip(previous.identities, identities).allSatisfy({ $0.hasSameContent(as: $1) })
         {
             previous.generation = generation
             previous.revocations = revocations
@@ -260,7 +260,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             supplied: supplied,
             caCertificates: caCertificates,
             anchors: TrustAnchors(caCertificates, depth: depth),
-            quicAnchors: configured.offersHTTP3 && !caCertificates.isEmpty
+            quicTrustAnchors: configured.offersHTTP3 && !caCertificates.isEmpty
                 ? TrustAnchors(caCertificates, isNeeded: true, depth: depth) : nil,
             revocations: revocations,
             context: try self.context(configured, identities: identities, caCertificates: caCertificates),

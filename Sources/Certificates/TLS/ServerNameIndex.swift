@@ -4,9 +4,9 @@ import Base
 struct ServerNameIndex: Sendable, Equatable {
     private var exact: [String: Int] = [:]
     /// Certificate indices, keyed by the part of a wildcard name after `*.`.
-    private var wildcards: [String: Int] = [:]
+    private var indexByWildcardSuffix: [String: Int] = [:]
     /// The first certificate for an IP address, used for clients that send no SNI.
-    private var addressIndex: Int?
+    private var ipCertificateIndex: Int?
 
     /// Takes each certificate's lowercase names.
     ///
@@ -16,19 +16,19 @@ struct ServerNameIndex: Sendable, Equatable {
             for name in names {
                 if name.hasPrefix("*.") {
                     let suffix = String(name.dropFirst(2))
-                    self.wildcards[suffix] = self.wildcards[suffix] ?? index
+                    self.indexByWildcardSuffix[suffix] = self.indexByWildcardSuffix[suffix] ?? index
                 } else {
-                    if self.addressIndex == nil, IPAddress(name) != nil { self.addressIndex = index }
+                    if self.ipCertificateIndex == nil, IPAddress(name) != nil { self.ipCertificateIndex = index }
                     self.exact[name] = self.exact[name] ?? index
                 }
             }
         }
     }
 
-    var hasAddress: Bool { self.addressIndex != nil }
+    var hasIPCertificate: Bool { self.ipCertificateIndex != nil }
 
     /// Returns the certificate index for an optional SNI name, falling back to the first certificate.
-    func indexOrDefault(for name: String?) -> Int { (name.map { self.index(for: $0) } ?? self.addressIndex) ?? 0 }
+    func indexOrDefault(for name: String?) -> Int { (name.map { self.index(for: $0) } ?? self.ipCertificateIndex) ?? 0 }
 
     /// Returns the index of the certificate that covers `name`, if any.
     ///
@@ -37,7 +37,9 @@ struct ServerNameIndex: Sendable, Equatable {
         var name = name.lowercased()
         if name.hasSuffix(".") { name.removeLast() }
         if let index = self.exact[name] { return index }
-        guard !self.wildcards.isEmpty, let dot = name.firstIndex(of: "."), dot != name.startIndex else { return nil }
-        return self.wildcards[String(name[name.index(after: dot)...])]
+        guard !self.indexByWildcardSuffix.isEmpty, let dot = name.firstIndex(of: "."), dot != name.startIndex else {
+            return nil
+        }
+        return self.indexByWildcardSuffix[String(name[name.index(after: dot)...])]
     }
 }

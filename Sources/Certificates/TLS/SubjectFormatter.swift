@@ -3,7 +3,7 @@ import Cryptography
 /// Formats a certificate's subject per RFC 2253, most specific part first, as OpenSSL and Envoy do.
 package enum SubjectFormatter {
     /// Subjects are truncated to this many bytes.
-    private static let maxSize = 4_096
+    private static let maxSubjectLength = 4_096
 
     /// Returns the subject of a DER certificate, or an empty string if it is malformed.
     package static func format(der: [UInt8]) -> String {
@@ -26,9 +26,9 @@ package enum SubjectFormatter {
             parts.append(attributes.reversed().joined(separator: "+"))
         }
         let text = Array(parts.reversed().joined(separator: ",").utf8)
-        guard text.count > self.maxSize else { return String(decoding: text, as: UTF8.self) }
+        guard text.count > self.maxSubjectLength else { return String(decoding: text, as: UTF8.self) }
         // Do not truncate inside an escape sequence, which would change the meaning of the following character.
-        let cut = text.prefix(self.maxSize)
+        let cut = text.prefix(self.maxSubjectLength)
         let end = cut.suffix(2).firstIndex(of: UInt8(ascii: "\\")) ?? cut.endIndex
         return String(decoding: cut[..<end], as: UTF8.self)
     }
@@ -36,9 +36,9 @@ package enum SubjectFormatter {
     private static func format(ofAttribute attribute: ArraySlice<UInt8>) -> String? {
         var reader = DERReader(attribute)
         guard let type = reader.take(tag: 0x06) else { return nil }
-        let (identifier, whole) = (DERReader.dottedOID(type), reader.rest)
+        let (identifier, whole) = (DERReader.dottedOID(type), reader.remainingBytes)
         guard let name = self.attributeNames[identifier], let tag = whole.first, let value = reader.take(tag: tag),
-            let text = self.string(value, tag: tag)
+            let text = self.decodeASN1String(value, tag: tag)
         else {
             let digits = whole.map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }
             return "\(identifier)=#\(digits.joined())"
@@ -47,7 +47,7 @@ package enum SubjectFormatter {
     }
 
     /// Decodes an ASN.1 string; returns nil for other types.
-    private static func string(_ value: ArraySlice<UInt8>, tag: UInt8) -> String? {
+    private static func decodeASN1String(_ value: ArraySlice<UInt8>, tag: UInt8) -> String? {
         func wide(_ size: Int) -> String? {
             guard value.count.isMultiple(of: size) else { return nil }
             var text = ""

@@ -34,8 +34,8 @@ package enum TLSFileValidator {
                 return []
             case .key(let path, let certificate):
                 // Errors in the certificate are reported when its file is checked.
-                guard (try? TLSIdentity.chain(of: certificate)) != nil else {
-                    _ = try TLSIdentity.key(of: path)
+                guard (try? TLSIdentity.readChain(of: certificate)) != nil else {
+                    _ = try TLSIdentity.readPrivateKey(of: path)
                     return []
                 }
                 _ = try TLSIdentity(CertificateFiles(certificate: certificate, key: path))
@@ -52,7 +52,7 @@ package enum TLSFileValidator {
     private static func validityProblems(of path: String, now: Int, isStrict: Bool) throws(TLSFileError)
         -> [FileProblem]
     {
-        let chain = try TLSIdentity.chain(of: path)
+        let chain = try TLSIdentity.readChain(of: path)
         var problems: [FileProblem] = []
         for (index, certificate) in chain.enumerated() {
             guard let text = certificate.validityError(path, at: now)?.message else { continue }
@@ -63,20 +63,20 @@ package enum TLSFileValidator {
 
     /// Checks that a chain starts with the leaf and that each certificate is followed by its issuer.
     private static func chainOrderProblems(of path: String, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
-        let chain = try TLSIdentity.chain(of: path)
+        let chain = try TLSIdentity.readChain(of: path)
         let issuers = chain.map(\.issuerName)
         // The leaf is the one that has issued none of the others.
         let leaf = chain.firstIndex { one in
             !chain.contains { $0 != one && $0.issuerName == one.subjectName }
         }
         if let leaf, leaf != 0, issuers[leaf] != chain[leaf].subjectName {
-            let text = "wrong chain order: certificate \(leaf + 1) (\(chain[leaf].title)) must be the first"
+            let text = "wrong chain order: certificate \(leaf + 1) (\(chain[leaf].displayName)) must be the first"
             return [
                 FileProblem("\(path): \(text), followed by its intermediates", isWarning: !isStrict)
             ]
         }
         for index in chain.indices.dropFirst() where issuers[index - 1] != chain[index].subjectName {
-            let text = "certificate \(index + 1) (\(chain[index].title)) did not issue the one before it"
+            let text = "certificate \(index + 1) (\(chain[index].displayName)) did not issue the one before it"
             return [FileProblem("\(path): \(text); each must be followed by its issuer", isWarning: true)]
         }
         return []

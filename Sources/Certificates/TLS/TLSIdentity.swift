@@ -15,18 +15,18 @@ package struct TLSIdentity: Sendable {
     var names: [String]
     /// The expiry in Unix seconds.
     package let notAfter: Int
-    let keyKind: CertificateKeyTypes
+    let keyType: CertificateKeyTypes
 
     /// Reads the files; blocks.
     ///
     /// - Throws: ``TLSFileError`` when a file is unusable or the key is another certificate's.
     init(_ files: CertificateFiles) throws(TLSFileError) {
         self.files = files
-        self.chain = try Self.chain(of: files.certificate)
-        self.key = try Self.key(of: files.key)
-        guard let leaf = self.chain.first else { throw Self.noCertificate(files.certificate) }
+        self.chain = try Self.readChain(of: files.certificate)
+        self.key = try Self.readPrivateKey(of: files.key)
+        guard let leaf = self.chain.first else { throw Self.noCertificateError(files.certificate) }
         self.names = leaf.hostNames
-        (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
+        (self.notAfter, self.keyType) = (Int(leaf.notValidAfter), leaf.keyType)
         try self.verifyKeyMatches()
     }
 
@@ -49,20 +49,20 @@ package struct TLSIdentity: Sendable {
         self.key = key
         let addresses = leaf.addresses
         self.names = addresses.isEmpty ? leaf.hostNames : leaf.alternativeHostNames + addresses
-        (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
+        (self.notAfter, self.keyType) = (Int(leaf.notValidAfter), leaf.keyType)
         do { try self.verifyKeyMatches() } catch { return nil }
     }
 
     /// Reads the certificates of a PEM file, which must contain at least one.
-    static func chain(of path: String) throws(TLSFileError) -> [NIOSSLCertificate] {
+    static func readChain(of path: String) throws(TLSFileError) -> [NIOSSLCertificate] {
         let content = try FileContent(path: path)
         let chain = (try? NIOSSLCertificate.fromPEMBytes(content.bytes)) ?? []
-        guard !chain.isEmpty else { throw self.noCertificate(path) }
+        guard !chain.isEmpty else { throw self.noCertificateError(path) }
         return chain
     }
 
     /// The private key of a PEM file.
-    static func key(of path: String) throws(TLSFileError) -> NIOSSLPrivateKey {
+    static func readPrivateKey(of path: String) throws(TLSFileError) -> NIOSSLPrivateKey {
         let content = try FileContent(path: path)
         guard let key = try? NIOSSLPrivateKey(bytes: content.bytes, format: .pem) else {
             throw TLSFileError(path, "contains no readable PEM private key; use one without a passphrase")
@@ -70,7 +70,7 @@ package struct TLSIdentity: Sendable {
         return key
     }
 
-    private static func noCertificate(_ path: String) -> TLSFileError {
+    private static func noCertificateError(_ path: String) -> TLSFileError {
         TLSFileError(path, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
     }
 
@@ -91,7 +91,7 @@ package struct TLSIdentity: Sendable {
     var certificateSources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
 
     /// Whether names, certificates and key are the same, whatever files they are in.
-    func isSame(as other: TLSIdentity) -> Bool {
+    func hasSameContent(as other: TLSIdentity) -> Bool {
         self.names == other.names && self.chain == other.chain && self.key == other.key
     }
 
@@ -108,7 +108,7 @@ package struct TLSIdentity: Sendable {
 }
 
 extension NIOSSLCertificate {
-    fileprivate var keyKind: CertificateKeyTypes {
+    fileprivate var keyType: CertificateKeyTypes {
         CertificateKeyTypes(publicKey: (try? self.extractPublicKey().toSPKIBytes()) ?? [])
     }
 

@@ -15,28 +15,28 @@ package protocol WatchedFiles: Sendable {
 /// Watched files that contain certificates or CRLs, which expire.
 package protocol ExpiringFiles: WatchedFiles {
     /// Returns warnings, with remedies, for anything close to expiry at `now`, in Unix seconds.
-    func expiryNotices(at now: Int) -> [String]
+    func expiryWarnings(at now: Int) -> [String]
 }
 
 /// The metadata of watched files at their last read, used to detect changes.
 package struct FileWatch: Sendable {
-    fileprivate var stamps: [String: FileStamp?]
+    fileprivate var fileStamps: [String: FileStamp?]
     /// Whether the last reload of changed files failed and the error has not been reported yet.
     fileprivate var hasUnreportedError = false
     /// Whether the loaded state is older than the files.
     fileprivate var isStale = false
 
     package init(_ files: [String]) {
-        self.stamps = Dictionary(files.map { ($0, FileStamp(path: $0)) }, uniquingKeysWith: { first, _ in first })
+        self.fileStamps = Dictionary(files.map { ($0, FileStamp(path: $0)) }, uniquingKeysWith: { first, _ in first })
     }
 
     /// Checks all files again; returns whether one has changed.
     fileprivate mutating func poll() -> Bool {
         var isChanged = false
-        for path in self.stamps.keys {
+        for path in self.fileStamps.keys {
             let stamp = FileStamp(path: path)
-            if self.stamps[path] != .some(stamp) {
-                self.stamps[path] = .some(stamp)
+            if self.fileStamps[path] != .some(stamp) {
+                self.fileStamps[path] = .some(stamp)
                 isChanged = true
             }
         }
@@ -60,7 +60,7 @@ extension WatchedFiles {
     ///
     /// A certificate and its key are rarely replaced atomically, so an error is reported only if it persists until the
     /// next check. Every check retries after an error, since its cause may go away without the files changing.
-    package func refresh() -> FileChange {
+    package func reloadIfChanged() -> FileChange {
         let (isChanged, isStale) = self.watch.withLockedValue { watch in (watch.poll(), watch.isStale) }
         guard isChanged || isStale else { return .none }
         do {

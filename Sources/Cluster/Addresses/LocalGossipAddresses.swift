@@ -11,7 +11,7 @@ struct LocalGossipAddresses: Sendable {
     /// The advertised address of the other IP version, if any.
     let secondary: PeerAddress?
     /// Why ``advertised`` was chosen.
-    let reason: SelectionReason
+    let selectionReason: SelectionReason
 
     /// The reasons to choose an address, from the weakest to the strongest.
     enum SelectionReason: Comparable {
@@ -40,13 +40,13 @@ struct LocalGossipAddresses: Sendable {
             guard let address = Self.withPort(advertise, port) else { return nil }
             self.advertised = address
             self.secondary = nil
-            self.reason = .configured
+            self.selectionReason = .configured
             return
         }
         if let address = PeerAddress(bound), !address.isUnspecified {
             self.advertised = address
             self.secondary = nil
-            self.reason = .configured
+            self.selectionReason = .configured
             return
         }
         let isIPv4 = bound.protocol == .inet
@@ -55,13 +55,13 @@ struct LocalGossipAddresses: Sendable {
         }
         if let address = sources(seeds.filter { !isOnThisHost($0) }) {
             self.advertised = address
-            self.reason = .routeToSeed
+            self.selectionReason = .routeToSeed
         } else if let address = sources(seeds.filter(isOnThisHost)) {
             self.advertised = address
-            self.reason = .localSeed
+            self.selectionReason = .localSeed
         } else if let address = Self.defaultRouteSource(port: port, isIPv4: isIPv4) {
             self.advertised = address
-            self.reason = .defaultRoute
+            self.selectionReason = .defaultRoute
         } else {
             return nil
         }
@@ -76,11 +76,12 @@ struct LocalGossipAddresses: Sendable {
             ?? HostAddress.otherFamilyAddress(of: self.advertised, among: HostAddress.all())
     }
 
-    init(bound: SocketAddress, advertised: PeerAddress, secondary: PeerAddress? = nil, reason: SelectionReason) {
+    init(bound: SocketAddress, advertised: PeerAddress, secondary: PeerAddress? = nil, selectionReason: SelectionReason)
+    {
         self.bound = bound
         self.advertised = advertised
         self.secondary = secondary
-        self.reason = reason
+        self.selectionReason = selectionReason
     }
 
     /// All addresses to advertise; older releases know the first only.
@@ -100,21 +101,22 @@ struct LocalGossipAddresses: Sendable {
     ///
     /// A host may have several suitable addresses, and members should not flap between them.
     func preferringPrevious(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
-        let isLost = before.isLost(among: hostAddresses)
-        let first = (isLost ? self.advertised.isLoopback : self.reason <= before.reason) ? before : self
+        let isLost = before.isAdvertisedAddressUnusable(among: hostAddresses)
+        let first =
+            (isLost ? self.advertised.isLoopback : self.selectionReason <= before.selectionReason) ? before : self
         // The secondary advertised address must have a different IP version from the primary one.
         let kept = [before.secondary, before.advertised].compactMap { $0 }.filter { hostAddresses.contains($0.bytes) }
         return LocalGossipAddresses(
             bound: self.bound,
             advertised: first.advertised,
             secondary: (kept + self.allAdvertised).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },
-            reason: first.reason
+            selectionReason: first.selectionReason
         )
     }
 
     /// Whether the primary advertised address is no longer assigned to this host, or is loopback and so unreachable
     /// from other hosts.
-    func isLost(among hostAddresses: Set<[UInt8]>) -> Bool {
+    func isAdvertisedAddressUnusable(among hostAddresses: Set<[UInt8]>) -> Bool {
         self.advertised.isLoopback || !hostAddresses.isEmpty && !hostAddresses.contains(self.advertised.bytes)
     }
 

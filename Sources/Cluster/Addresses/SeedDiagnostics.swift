@@ -55,8 +55,9 @@ struct SeedDiagnostics {
         }
         contact.lastFailedAt = now
         // A key or cluster mismatch is more specific than a missing response.
-        let isVague = problem == .noResponse && (contact.problem == .keyMismatch || contact.problem == .clusterMismatch)
-        if !isVague { contact.problem = problem }
+        let isLessSpecific =
+            problem == .noResponse && (contact.problem == .keyMismatch || contact.problem == .clusterMismatch)
+        if !isLessSpecific { contact.problem = problem }
         failuresByAddress[address] = contact
     }
 

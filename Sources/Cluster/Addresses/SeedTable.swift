@@ -15,7 +15,7 @@ struct SeedTable: Sendable {
     struct Failure: Sendable {
         var reason: String
         /// When the first lookup failed.
-        var since: Duration
+        var firstFailedAt: Duration
     }
 
     /// A placeholder for seeds whose addresses are not known yet.
@@ -25,7 +25,7 @@ struct SeedTable: Sendable {
     static let placeholderAddress = PeerAddress(bytes: [0, 0, 0, 0], port: 1)
 
     /// The maximum number of resolved addresses used per seed host name.
-    private static let maxAddresses = 64
+    private static let maxAddressesPerSeed = 64
 
     private let seeds: [ClusterSettings.Seed]
     private var addressesBySeed: [[PeerAddress]?]
@@ -36,7 +36,7 @@ struct SeedTable: Sendable {
     /// Seed IP addresses that have been assigned to this host.
     ///
     /// They still count as local while their interface is down.
-    private var localSeeds: Set<[UInt8]> = []
+    private var localSeedAddresses: Set<[UInt8]> = []
 
     init(_ seeds: [ClusterSettings.Seed]) {
         self.seeds = Array(seeds.prefix(ClusterSettings.maxSeeds))
@@ -62,7 +62,7 @@ struct SeedTable: Sendable {
             guard let ip = address.ip, let peer = PeerAddress(bytes: ip.bytes, port: ip.port, scope: ip.scope) else {
                 continue
             }
-            if !resolvedAddresses.contains(peer), resolvedAddresses.count < Self.maxAddresses {
+            if !resolvedAddresses.contains(peer), resolvedAddresses.count < Self.maxAddressesPerSeed {
                 resolvedAddresses.append(peer)
             }
         }
@@ -86,7 +86,9 @@ struct SeedTable: Sendable {
     /// Applies a lookup result and returns the seeds that failed to resolve.
     ///
     /// These keep their previous addresses.
-    mutating func receive(_ lookup: LookupResult, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
+    mutating func applyLookupResult(_ lookup: LookupResult, now: Duration) -> [(
+        seed: ClusterSettings.Seed, reason: String
+    )] {
         self.hostAddresses = lookup.hostAddresses
         var missing: [(seed: ClusterSettings.Seed, reason: String)] = []
         for (index, result) in lookup.addresses.enumerated() where index < self.addressesBySeed.count {
@@ -97,15 +99,20 @@ struct SeedTable: Sendable {
             case .failure(let failure):
                 missing.append((self.seeds[index], failure.text))
                 guard self.addressesBySeed[index] == nil else { continue }
-                self.failures[index] = Failure(reason: failure.text, since: self.failures[index]?.since ?? now)
+                self.failures[index] = Failure(
+                    reason: failure.text,
+                    firstFailedAt: self.failures[index]?.firstFailedAt ?? now
+                )
             }
         }
-        self.localSeeds.formIntersection(self.resolvedAddresses.map(\.bytes))
-        self.localSeeds.formUnion(self.resolvedAddresses.map(\.bytes).filter { self.hostAddresses.contains($0) })
+        self.localSeedAddresses.formIntersection(self.resolvedAddresses.map(\.bytes))
+        self.localSeedAddresses.formUnion(
+            self.resolvedAddresses.map(\.bytes).filter { self.hostAddresses.contains($0) }
+        )
         return missing
     }
 
-    func isOnThisHost(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.localSeeds.contains(seed.bytes) }
+    func isOnThisHost(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.localSeedAddresses.contains(seed.bytes) }
 
     /// The seed addresses to contact, excluding this node's own and those that its socket cannot reach.
     func addresses(for local: LocalGossipAddresses) -> [PeerAddress] {
@@ -116,14 +123,14 @@ struct SeedTable: Sendable {
             else { continue }
             addresses.append(address)
         }
-        if addresses.isEmpty, self.hasUnresolvedSeeds || self.isUnreachable(from: local) {
+        if addresses.isEmpty, self.hasUnresolvedSeeds || self.areAllSeedsUnreachable(from: local) {
             return [Self.placeholderAddress].compactMap { $0 }
         }
         return addresses
     }
 
     /// Whether the node's socket cannot send to any of the seeds, such as an IPv4 socket when all seeds have IPv6 addresses.
-    func isUnreachable(from local: LocalGossipAddresses) -> Bool {
+    func areAllSeedsUnreachable(from local: LocalGossipAddresses) -> Bool {
         let resolvedAddresses = self.resolvedAddresses.filter { !$0.isUnspecified }
         return !resolvedAddresses.isEmpty && !resolvedAddresses.contains { local.canReach($0) }
     }

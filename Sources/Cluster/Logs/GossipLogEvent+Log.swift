@@ -8,45 +8,54 @@ extension GossipLogEvent {
     func log(to logger: Logger) {
         switch self {
         case .memberUp(let member):
-            logger.notice("member is up", metadata: member.metadata)
+            logger.notice("member is up", metadata: member.logMetadata)
         case .memberSuspect(let member, let accuser):
-            logger.info("member is not responding", metadata: member.metadata.merging(["accuser": "\(accuser)"]) { $1 })
+            logger.info(
+                "member is not responding",
+                metadata: member.logMetadata.merging(["accuser": "\(accuser)"]) { $1 }
+            )
         case .memberDead(let member):
-            logger.warning("member declared dead: no response within the suspicion timeout", metadata: member.metadata)
+            logger.warning(
+                "member declared dead: no response within the suspicion timeout",
+                metadata: member.logMetadata
+            )
         case .memberLeft(let member):
-            logger.notice("member has left", metadata: member.metadata)
+            logger.notice("member has left", metadata: member.logMetadata)
         case .refuted(let accuser):
             logger.warning(
                 "this node was wrongly suspected of failure: the node or the network is slow",
                 metadata: ["accuser": "\(accuser)"]
             )
         case .tcpOnly(let member):
-            logger.warning("member is reachable over TCP but not UDP: open its port for UDP", metadata: member.metadata)
+            logger.warning(
+                "member is reachable over TCP but not UDP: open its port for UDP",
+                metadata: member.logMetadata
+            )
         case .unreachable(let address):
             logger.warning(
                 "members cannot reach this node: check cluster.advertise and that the port is open for UDP",
                 metadata: ["advertise": "\(address.displayString)"]
             )
         case .blocked(let failure, let member, let isEverywhere):
-            logger.warning(failure.explanation(isEverywhere: isEverywhere), metadata: member.metadata)
+            logger.warning(failure.explanation(isEverywhere: isEverywhere), metadata: member.logMetadata)
         case .unblocked(let failure, let member):
-            logger.notice(failure.recoveryMessage, metadata: member.metadata)
+            logger.notice(failure.recoveryMessage, metadata: member.logMetadata)
         case .inboundTCPBlocked(let member):
             logger.warning(
                 "members cannot connect to this node over TCP, though UDP works: open its port for TCP",
-                metadata: member.metadata
+                metadata: member.logMetadata
             )
         case .linkDown(let member):
             logger.warning(
                 "cannot reach a member that others can reach: open the port for UDP and TCP between the two nodes",
-                metadata: member.metadata
+                metadata: member.logMetadata
             )
         case .linkRestored(let member):
-            logger.notice("connectivity with member restored", metadata: member.metadata)
+            logger.notice("connectivity with member restored", metadata: member.logMetadata)
         case .malformed(let member):
             logger.warning(
                 "malformed packet from member: it may run an incompatible version",
-                metadata: member.metadata
+                metadata: member.logMetadata
             )
         case .limitReached(let limit):
             logger.warning("cluster limit reached: some data was dropped", metadata: ["limit": "\(limit)"])
@@ -56,5 +65,5 @@ extension GossipLogEvent {
 
 extension MemberIdentity {
     /// The log fields that identify the member.
-    var metadata: Logger.Metadata { ["member": "\(self.name)", "epoch": "\(self.epoch)"] }
+    var logMetadata: Logger.Metadata { ["member": "\(self.name)", "epoch": "\(self.epoch)"] }
 }

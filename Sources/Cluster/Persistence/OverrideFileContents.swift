@@ -12,7 +12,7 @@ import Gossip
 struct OverrideFileContents: Equatable, Sendable {
     /// The maximum file size in bytes, more than any cluster needs.
     static let maxSize = 32 << 20
-    private static let dash = "-"
+    private static let nilPlaceholder = "-"
 
     enum ParseError: Error, Equatable {
         /// The checksum does not match.
@@ -38,7 +38,7 @@ struct OverrideFileContents: Equatable, Sendable {
         let last = lines.count - 2
         let body = Array(bytes[..<lines[last].startIndex])
         guard Array(lines[last]) == Array("end \(last - 1) \(Self.checksum(body))".utf8) else { throw .damaged }
-        guard Array(lines[0]) == Array(Self.heading(kind).utf8) else { throw .newerFormat }
+        guard Array(lines[0]) == Array(Self.headerLine(kind).utf8) else { throw .newerFormat }
         for line in lines[1..<last] {
             if let backendOverride = Self.parseOverride(line, kind) {
                 self.overrides.append(backendOverride)
@@ -52,13 +52,13 @@ struct OverrideFileContents: Equatable, Sendable {
     ///
     /// All overrides must be of the given kind.
     func bytes(_ kind: BackendOverride.Kind) -> [UInt8] {
-        var text = Array("\(Self.heading(kind))\n".utf8)
+        var text = Array("\(Self.headerLine(kind))\n".utf8)
         for backendOverride in self.overrides {
-            let (subject, code) = (backendOverride.subject, backendOverride.code)
+            let (subject, code) = (backendOverride.subject, backendOverride.wireValue)
             let fields = [
-                kind.keywords[Int(code.tag)], code.number.map { String($0) } ?? Self.dash,
+                kind.keywords[Int(code.tag)], code.number.map { String($0) } ?? Self.nilPlaceholder,
                 "\(backendOverride.time.milliseconds).\(backendOverride.time.counter)",
-                backendOverride.expiry.map { String($0) } ?? Self.dash,
+                backendOverride.expiry.map { String($0) } ?? Self.nilPlaceholder,
                 PercentEncoding.encode(backendOverride.origin), PercentEncoding.encode(subject.pool),
                 PercentEncoding.encode(subject.backend),
             ]
@@ -69,7 +69,7 @@ struct OverrideFileContents: Equatable, Sendable {
         return text + Array("end \(count) \(Self.checksum(text))\n".utf8)
     }
 
-    private static func heading(_ kind: BackendOverride.Kind) -> String { "apus \(kind.rawValue) 1" }
+    private static func headerLine(_ kind: BackendOverride.Kind) -> String { "apus \(kind.rawValue) 1" }
 
     private static func parseOverride(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
         let fields = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
@@ -88,7 +88,7 @@ struct OverrideFileContents: Equatable, Sendable {
     ///
     /// The outer optional is nil if the text is invalid.
     private static func parseOptionalNumber<Value: FixedWidthInteger>(_ text: String, _: Value.Type) -> Value?? {
-        if text == Self.dash { return .some(nil) }
+        if text == Self.nilPlaceholder { return .some(nil) }
         guard let value = Value(text) else { return nil }
         return .some(value)
     }

@@ -29,7 +29,7 @@ final class OverridePersister: @unchecked Sendable {
     /// Multiplies the timeout at startup, since a node should not run without its saved overrides.
     private static let startupTimeoutFactor: Int64 = 5
 
-    private struct Entry {
+    private struct FileState {
         let file: OverrideFile
         /// The overrides in the file, as far as is known.
         var savedOverrides: [BackendOverride] = []
@@ -56,7 +56,7 @@ final class OverridePersister: @unchecked Sendable {
     /// The state of each override file.
     ///
     /// Empty if persistence is disabled.
-    private var entries: [Entry]
+    private var entries: [FileState]
     private let lock: StateDirectoryLock?
     private let adoptionPolicy: AdoptionPolicy
     /// The delay before retrying a failed write.
@@ -83,7 +83,9 @@ final class OverridePersister: @unchecked Sendable {
     ) {
         self.entries =
             directory.map { directory in
-                BackendOverride.Kind.allCases.map { Entry(file: OverrideFile($0, in: directory, nodeName: nodeName)) }
+                BackendOverride.Kind.allCases.map {
+                    FileState(file: OverrideFile($0, in: directory, nodeName: nodeName))
+                }
             } ?? []
         self.lock = directory.map { StateDirectoryLock($0) }
         self.adoptionPolicy = adoptionPolicy

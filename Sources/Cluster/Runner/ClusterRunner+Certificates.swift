@@ -5,7 +5,7 @@ import NIOCore
 /// A request for another member's certificates.
 struct PendingCertificateRequest {
     /// The key pair that the response is encrypted for.
-    let ephemeralKey: EphemeralSeal.Offer
+    let ephemeralKey: EphemeralEncryption.KeyPair
     /// Completed with the member's certificate response, or with nil if none arrives.
     let promise: EventLoopPromise<[UInt8]?>
 }
@@ -34,7 +34,7 @@ extension ClusterRunner {
     /// Yields nil without a response, or if another request to it is in progress.
     func requestCertificates(of name: String, _ request: [UInt8]) -> EventLoopFuture<[UInt8]?> {
         guard self.isClusterEncrypted, self.lifecycle == .running, self.certificateRequests[name] == nil,
-            let seal = EphemeralSeal.Offer(secret: Self.randomBytes())
+            let seal = EphemeralEncryption.KeyPair(secret: Self.randomBytes())
         else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: [UInt8]?.self)
         self.certificateRequests[name] = PendingCertificateRequest(ephemeralKey: seal, promise: promise)
@@ -53,15 +53,15 @@ extension ClusterRunner {
 
     /// Responds to another member's request for certificates.
     func respondToCertificateRequest(_ request: [UInt8], of name: String) -> [UInt8]? {
-        guard self.isClusterEncrypted, request.count >= EphemeralSeal.keySize,
-            let response = self.hooks.certificates(Array(request.dropFirst(EphemeralSeal.keySize)), name)
+        guard self.isClusterEncrypted, request.count >= EphemeralEncryption.keySize,
+            let response = self.hooks.certificates(Array(request.dropFirst(EphemeralEncryption.keySize)), name)
         else { return nil }
-        let publicKey = Array(request.prefix(EphemeralSeal.keySize))
-        return EphemeralSeal.seal(response, for: publicKey, secret: Self.randomBytes())
+        let publicKey = Array(request.prefix(EphemeralEncryption.keySize))
+        return EphemeralEncryption.seal(response, for: publicKey, secret: Self.randomBytes())
     }
 
     private static func randomBytes() -> [UInt8] {
         var generator = SystemRandomNumberGenerator()
-        return (0..<EphemeralSeal.keySize).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
+        return (0..<EphemeralEncryption.keySize).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
     }
 }

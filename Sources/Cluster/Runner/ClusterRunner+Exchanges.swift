@@ -16,7 +16,7 @@ extension ClusterRunner {
         let didStart = self.client.startExchange(
             to: address.socketAddress,
             request: request,
-            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: messageID) },
+            precheck: { [weak self] in self?.opener.validateFrameHeader($0, as: .response, respondingTo: messageID) },
             completion: { [weak self] in
                 self?.handleExchangeOutcome(id, messageID, address, $0, requestSize: request.count)
             }
@@ -37,10 +37,10 @@ extension ClusterRunner {
         let reply = self.response(of: end, to: messageID, from: address, requestSize: requestSize)
         switch end {
         // The drop reason has already been recorded.
-        case .responded, .dropped: if reply != nil { self.recordContact(nil, at: address) }
-        case .noResponse: self.recordContact(.noResponse, at: address)
-        case .timeout(isConnected: true): self.recordContact(.timedOut, at: address)
-        case .failed, .timeout: self.recordContact(.unreachable, at: address)
+        case .responded, .dropped: if reply != nil { self.recordSeedContact(nil, at: address) }
+        case .noResponse: self.recordSeedContact(.noResponse, at: address)
+        case .timeout(isConnected: true): self.recordSeedContact(.timedOut, at: address)
+        case .failed, .timeout: self.recordSeedContact(.unreachable, at: address)
         }
         self.dispatch(.exchangeEnded(id: id, response: reply?.payload, sender: reply?.sender))
     }
@@ -106,15 +106,15 @@ extension ClusterRunner {
     /// The timeout for inbound gossip TCP connections.
     ///
     /// It exceeds the client's usual timeout, so that the client closes first.
-    var serverTimeout: TimeAmount { TimeAmount(self.settings.gossip.exchangeTimeout * 2) }
+    var inboundConnectionTimeout: TimeAmount { TimeAmount(self.settings.gossip.exchangeTimeout * 2) }
 
     /// Creates the server that handles other members' requests; all of it runs on the event loop, so nothing may block.
     ///
     /// A connection may outlive the runner for a moment; it is then closed without a response.
-    func makeServer() -> GossipTCPServer {
+    func makeTCPServer() -> GossipTCPServer {
         GossipTCPServer(
             callbacks: GossipTCPServer.Callbacks(
-                precheck: { [weak self] in self?.opener.precheck($0, as: .request, respondingTo: nil) },
+                precheck: { [weak self] in self?.opener.validateFrameHeader($0, as: .request, respondingTo: nil) },
                 respond: { [weak self] in self?.response($0, from: $1.flatMap { PeerAddress($0) }) },
                 onRequestDropped: { [weak self] reason, source, bytes in
                     self?.drop(reason, .tcp, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
@@ -126,8 +126,8 @@ extension ClusterRunner {
                     self?.traffic.count(.out, .tcp, isWritten ? .sent : .failed, bytes: bytes)
                 }
             ),
-            maxFrame: PacketSealer.maxFrame(maxTransfer: self.settings.gossip.maxTransfer),
-            timeout: self.serverTimeout,
+            maxFrameSize: PacketSealer.maxFrameSize(maxTransfer: self.settings.gossip.maxTransferBytes),
+            timeout: self.inboundConnectionTimeout,
             eventLoop: self.eventLoop
         )
     }

@@ -6,11 +6,11 @@ import NIOCore
 /// Startup and shutdown.
 extension ClusterRunner {
     /// The number of attempts to find a port that is free for both UDP and TCP.
-    private static let portAttempts = 16
+    private static let maxBindAttempts = 16
     /// The delay before reopening a failed socket.
-    private static let reopenDelay = TimeAmount.seconds(1)
+    private static let socketReopenDelay = TimeAmount.seconds(1)
     /// The least time between two restarts of the gossip machine with a later epoch.
-    private static let restartInterval = Duration.seconds(1)
+    private static let minGossipRestartInterval = Duration.seconds(1)
 
     // MARK: Sockets
 
@@ -18,7 +18,7 @@ extension ClusterRunner {
     ///
     /// - Returns: The address, with the port that the kernel chose.
     func openSockets(at wanted: SocketAddress) -> EventLoopFuture<SocketAddress> {
-        self.openSockets(at: wanted, attemptsLeft: wanted.port == 0 ? Self.portAttempts : 1)
+        self.openSockets(at: wanted, attemptsLeft: wanted.port == 0 ? Self.maxBindAttempts : 1)
     }
 
     private func openSockets(at wanted: SocketAddress, attemptsLeft: Int) -> EventLoopFuture<SocketAddress> {
@@ -47,7 +47,7 @@ extension ClusterRunner {
         }
         self.socket?.close()
         self.log.write(.socket, .error, "cluster UDP socket failed; reopening it", [:], now: self.now)
-        self.eventLoop.scheduleTask(in: Self.reopenDelay) {
+        self.eventLoop.scheduleTask(in: Self.socketReopenDelay) {
             guard self.lifecycle == .running || self.lifecycle == .left else { return }
             guard let socket = try? GossipSocket(binding: address) else { return self.reopenSocket() }
             self.socket = socket
@@ -78,8 +78,8 @@ extension ClusterRunner {
         if self.sealer.keyID == nil {
             self.logger.warning("the cluster is insecure: anyone who can reach its port can forge messages")
         }
-        self.startMachine()
-        self.startTicking()
+        self.startGossipMachine()
+        self.startPeriodicTasks()
     }
 
     /// Starts a standalone node as an unreachable cluster of one.
@@ -87,7 +87,7 @@ extension ClusterRunner {
         guard self.lifecycle == .idle else { return }
         self.savedOverrides = saved
         self.lifecycle = .running
-        self.startMachine()
+        self.startGossipMachine()
     }
 
     private func chooseAddresses(bound: SocketAddress) -> LocalGossipAddresses? {
@@ -104,7 +104,7 @@ extension ClusterRunner {
     /// Addresses that the host still has are kept unless another has a stronger
     /// ``LocalGossipAddresses/SelectionReason``.
     func refreshAddresses() {
-        guard self.lifecycle == .running, let before = self.addresses, before.reason < .configured,
+        guard self.lifecycle == .running, let before = self.addresses, before.selectionReason < .configured,
             let chosen = self.chooseAddresses(bound: before.bound)
         else { return }
         let addresses = chosen.preferringPrevious(before, hostAddresses: self.seeds.hostAddresses)
@@ -114,13 +114,13 @@ extension ClusterRunner {
         self.dispatch(.addresses(addresses.allAdvertised))
     }
 
-    private func startMachine() {
+    private func startGossipMachine() {
         guard let address = self.addresses?.advertised ?? SeedTable.placeholderAddress else { return }
         var settings = self.settings.gossip
         if let addresses = self.addresses {
             settings.ipVersions = addresses.ipVersions
         } else {
-            (settings.maxName, settings.discoveryTimeout) = (.max, .zero)
+            (settings.maxNameLength, settings.discoveryTimeout) = (.max, .zero)
         }
         self.machine = GossipMachine(
             localIdentity: self.localIdentity,
@@ -136,7 +136,7 @@ extension ClusterRunner {
         let former = (self.view?.liveMembers ?? []).filter { $0.identity.name != self.localIdentity.name }
             .flatMap { [$0.address] + $0.otherAddresses }
         let seeds = self.addresses.map { self.seeds.addresses(for: $0) + former.filter($0.canReach) } ?? []
-        self.hasFormerMembers = !former.isEmpty
+        self.seedsIncludeFormerMembers = !former.isEmpty
         self.dispatch(.start(seeds: seeds))
         self.areHealthReportsStale = true
     }
@@ -144,8 +144,8 @@ extension ClusterRunner {
     /// Restarts the gossip machine with an epoch later than the one that the cluster remembers for this node's name.
     func restartWithNewEpoch(after holder: MemberIdentity) {
         guard self.lifecycle == .running else { return }
-        if let restartedAt, self.now - restartedAt < Self.restartInterval {
-            let pause = TimeAmount(Self.restartInterval)
+        if let gossipRestartedAt, self.now - gossipRestartedAt < Self.minGossipRestartInterval {
+            let pause = TimeAmount(Self.minGossipRestartInterval)
             self.eventLoop.scheduleTask(in: pause) { self.restartWithNewEpoch(after: holder) }
             return
         }
@@ -159,7 +159,7 @@ extension ClusterRunner {
             )
             return
         }
-        self.restartedAt = self.now
+        self.gossipRestartedAt = self.now
         let epoch = MemberIdentity.epoch(beginningAt: max(self.wallClock(), holder.epoch + 1))
         self.log.write(
             .epochChange,
@@ -168,21 +168,21 @@ extension ClusterRunner {
             ["epoch": "\(epoch)", "remembered": "\(holder.epoch)"],
             now: self.now
         )
-        self.restartMachine(as: MemberIdentity(name: self.localIdentity.name, epoch: epoch))
+        self.restartGossipMachine(as: MemberIdentity(name: self.localIdentity.name, epoch: epoch))
     }
 
     /// Replaces the gossip machine by one with a new identity, which makes this a new node to the others.
-    func restartMachine(as local: MemberIdentity) {
+    func restartGossipMachine(as local: MemberIdentity) {
         self.localIdentity = local
         self.client.cancelAll()
-        self.queryClient.failAll()
+        self.peerQueryClient.failAll()
         self.dropPendingEvents()
         for member in self.view?.liveMembers ?? [] where member.identity.name != self.localIdentity.name {
             self.handleMemberGone(member.identity)
         }
         self.sealer.restart(as: self.localIdentity)
         self.opener.restart(as: self.localIdentity)
-        self.startMachine()
+        self.startGossipMachine()
     }
 
     /// The latest epoch that members accept.
@@ -213,7 +213,7 @@ extension ClusterRunner {
         let others = self.view?.liveMembers.contains { $0.identity.name != self.localIdentity.name } ?? false
         self.dispatch(.leave)
         self.lifecycle = .left
-        self.stopTicking()
+        self.stopPeriodicTasks()
         self.logger.notice("left the cluster")
         return others
     }
@@ -221,11 +221,11 @@ extension ClusterRunner {
     func close() {
         guard self.lifecycle != .closed else { return }
         self.lifecycle = .closed
-        self.stopTicking()
+        self.stopPeriodicTasks()
         self.stopTimer()
         self.seedLookup.close()
         self.client.cancelAll()
-        self.queryClient.failAll()
+        self.peerQueryClient.failAll()
         self.server.close()
         self.socket?.close()
         for question in self.peerLookupWaiters.keys { self.completeLookup(nil, for: question) }

@@ -17,21 +17,21 @@ extension ClusterRunner {
             // With equal epochs the packets of both nodes look alike. The one that notices takes a later epoch, and so counts as
             // the newcomer.
             let epoch = MemberIdentity.epoch(beginningAt: holder.epoch + UInt64.random(in: Self.epochJitter))
-            self.restartMachine(as: MemberIdentity(name: self.localIdentity.name, epoch: epoch))
+            self.restartGossipMachine(as: MemberIdentity(name: self.localIdentity.name, epoch: epoch))
         } else if holder.hasReclaimedName(from: self.localIdentity) {
             let name = self.unusedNodeName()
             self.logger.error(
                 "node name already in use: joining under a different name; give this node a unique name",
                 metadata: ["name": "\(self.localIdentity.name)", "taken": "\(name)", "address": addressField]
             )
-            self.restartMachine(as: MemberIdentity(name: name, epoch: self.localIdentity.epoch))
+            self.restartGossipMachine(as: MemberIdentity(name: name, epoch: self.localIdentity.epoch))
             self.hooks.onRenamed(name)
         } else {
             self.logger.error(
                 "another node started with this node's name: keeping the name; rename the other node",
                 metadata: ["name": "\(self.localIdentity.name)", "address": addressField]
             )
-            self.restartMachine(as: holder.reclaimingIdentity(random: UInt64.random(in: .min ... .max)))
+            self.restartGossipMachine(as: holder.reclaimingIdentity(random: UInt64.random(in: .min ... .max)))
         }
     }
 

@@ -13,7 +13,7 @@ extension ClusterRunner {
         guard self.lifecycle != .idle, self.lifecycle != .closed, let source = PeerAddress(datagram.remoteAddress)
         else { return }
         // A packet that is too long was truncated by the read, so it is not worth copying.
-        guard count <= PacketSealer.maxPacket else {
+        guard count <= PacketSealer.maxPacketSize else {
             return self.drop(.oversized, .udp, source: source, bytes: count)
         }
         switch self.opener.openPacket(Array(datagram.data.readableBytesView), now: self.now) {
@@ -31,7 +31,7 @@ extension ClusterRunner {
 
     /// Responds to a packet with an outdated epoch, so that its sender learns of the later process with its name.
     private func respondToSuperseded(_ sender: MemberIdentity, newest: MemberIdentity, source: PeerAddress, size: Int) {
-        let room = min(size, self.settings.gossip.maxPayload) - (PacketSealer.maxPacket - self.maxPayload)
+        let room = min(size, self.settings.gossip.maxPayload) - (PacketSealer.maxPacketSize - self.maxPayload)
         guard room > 0 else { return }
         let record = self.view?.members.first { $0.identity.name == sender.name }
         if sender.name == self.localIdentity.name || record?.identity == newest {
@@ -81,7 +81,7 @@ extension ClusterRunner {
         // If a seed's address leads to this node itself, it receives its own packets now and then.
         guard reason != .fromSelf else { return }
         if let source, let problem = SeedDiagnostics.Problem(reason, transport) {
-            self.recordContact(problem, at: source)
+            self.recordSeedContact(problem, at: source)
         }
         self.log.write(
             .dropped(reason, transport, source: source?.bytes ?? []),

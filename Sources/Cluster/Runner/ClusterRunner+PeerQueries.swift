@@ -25,7 +25,7 @@ extension ClusterRunner {
     func makeQueryClient() -> GossipTCPClient {
         GossipTCPClient(
             maxExchanges: Self.maxConcurrentQueries,
-            maxFrame: PacketSealer.maxFrame(maxTransfer: self.settings.gossip.maxTransfer),
+            maxFrameSize: PacketSealer.maxFrameSize(maxTransfer: self.settings.gossip.maxTransferBytes),
             timeout: Self.peerQueryTimeout,
             eventLoop: self.eventLoop
         )
@@ -42,7 +42,7 @@ extension ClusterRunner {
             member.identity != self.localIdentity && names?.contains(member.identity.name) != false
         }
         let payload = PeerQuery.payload(request: question, settings: self.settings.gossip)
-        let timeout = usesLongTimeout ? self.serverTimeout : Self.peerQueryTimeout
+        let timeout = usesLongTimeout ? self.inboundConnectionTimeout : Self.peerQueryTimeout
         var replies: [EventLoopFuture<PeerQueryReply>] = []
         for (index, member) in members.enumerated() {
             // Beyond the concurrency limit, each query waits for an earlier one.
@@ -66,11 +66,11 @@ extension ClusterRunner {
         }
         let promise = self.eventLoop.makePromise(of: PeerQueryReply.Outcome.self)
         let address = member.address
-        let didStart = self.queryClient.startExchange(
+        let didStart = self.peerQueryClient.startExchange(
             to: address.socketAddress,
             request: request,
             timeout: timeout,
-            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: messageID) },
+            precheck: { [weak self] in self?.opener.validateFrameHeader($0, as: .response, respondingTo: messageID) },
             completion: { [weak self] end in
                 let response = self?.response(of: end, to: messageID, from: address, requestSize: request.count)
                 // Verify the responder's name, since another node may have taken over the member's address.

@@ -10,25 +10,27 @@ extension ClusterRunner {
     /// Health reports are sampled at least this often, whether or not they have changed.
     private static let healthReportsInterval = Duration.seconds(1)
 
-    func startTicking() {
+    func startPeriodicTasks() {
         let interval = TimeAmount(max(self.settings.gossipInterval, .milliseconds(1)))
-        self.tasks = [
-            self.eventLoop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { _ in self.tick() },
+        self.periodicTasks = [
+            self.eventLoop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { _ in
+                self.sampleLoadAndHealth()
+            },
             self.eventLoop.scheduleRepeatedTask(
                 initialDelay: Self.housekeepingInterval,
                 delay: Self.housekeepingInterval
             ) { _ in self.runHousekeeping() },
         ]
-        self.nextSeedLookupAt = self.now + self.settings.lookup.retryInterval
+        self.nextSeedLookupAt = self.now + self.settings.seedLookupOptions.retryInterval
     }
 
-    func stopTicking() {
-        for task in self.tasks { task.cancel() }
-        self.tasks = []
+    func stopPeriodicTasks() {
+        for task in self.periodicTasks { task.cancel() }
+        self.periodicTasks = []
     }
 
     /// Passes the node's load to the gossip machine, and its health reports if they are due.
-    private func tick() {
+    private func sampleLoadAndHealth() {
         guard self.lifecycle == .running else { return }
         let now = self.now
         let isDue =
@@ -56,7 +58,7 @@ extension ClusterRunner {
     ///
     /// The check takes microseconds, except on a host with thousands of interfaces, where it runs less often.
     private func checkHostAddresses() {
-        guard let addresses = self.addresses, addresses.reason < .configured else { return }
+        guard let addresses = self.addresses, addresses.selectionReason < .configured else { return }
         let began = self.now
         self.nextAddressCheckAt = began + Self.addressCheckInterval.upperBound
         self.seedLookup.look(up: []).whenSuccess { result in
@@ -65,7 +67,7 @@ extension ClusterRunner {
                 self.now + min(max(pause, Self.addressCheckInterval.lowerBound), Self.addressCheckInterval.upperBound)
             // Checked even if the addresses have not changed since the last time: a new address may appear before the routes for
             // it.
-            let isLost = self.addresses.map { $0.isLost(among: result.hostAddresses) } ?? false
+            let isLost = self.addresses.map { $0.isAdvertisedAddressUnusable(among: result.hostAddresses) } ?? false
             if isLost || result.hostAddresses != self.seeds.hostAddresses { self.apply(result) }
         }
     }
@@ -86,12 +88,14 @@ extension ClusterRunner {
             if case .success(let findings) = result { self.apply(findings) }
             let isEager = self.seeds.hasUnresolvedSeeds || !self.isJoined
             self.nextSeedLookupAt =
-                self.now + (isEager ? self.settings.lookup.retryInterval : self.settings.lookup.interval)
+                self.now
+                + (isEager ? self.settings.seedLookupOptions.retryInterval : self.settings.seedLookupOptions.interval)
         }
     }
 
     private func logIfSeedsUnreachable() {
-        guard self.lifecycle == .running, let addresses = self.addresses, self.seeds.isUnreachable(from: addresses)
+        guard self.lifecycle == .running, let addresses = self.addresses,
+            self.seeds.areAllSeedsUnreachable(from: addresses)
         else {
             return
         }
@@ -108,7 +112,7 @@ extension ClusterRunner {
     /// Applies newly resolved seed and host addresses.
     func apply(_ result: SeedTable.LookupResult) {
         let before = self.addresses.map { self.seeds.addresses(for: $0) }
-        for (seed, reason) in self.seeds.receive(result, now: self.now) {
+        for (seed, reason) in self.seeds.applyLookupResult(result, now: self.now) {
             self.log.write(
                 .lookup,
                 .warning,

@@ -25,8 +25,8 @@ extension ClusterRunner {
     }
 
     func handleJoined() {
-        if self.hasFormerMembers {
-            self.hasFormerMembers = false
+        if self.seedsIncludeFormerMembers {
+            self.seedsIncludeFormerMembers = false
             self.dispatch(.seeds(self.addresses.map { self.seeds.addresses(for: $0) } ?? []))
         }
         guard !self.isJoined else { return }
@@ -51,7 +51,7 @@ extension ClusterRunner {
     /// Logs that no seed responds.
     ///
     /// Discovery continues.
-    func reportAlone() {
+    func logNoPeersFound() {
         let seeds = self.settings.seeds.map { "\($0.host):\($0.port)" }.joined(separator: ", ")
         self.logger.log(
             level: self.hasRemoteSeeds ? .warning : .notice,

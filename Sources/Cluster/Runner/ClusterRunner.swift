@@ -43,15 +43,15 @@ final class ClusterRunner: @unchecked Sendable {
     var seeds: SeedTable
     var addresses: LocalGossipAddresses?
     var socket: GossipSocket?
-    lazy var server = self.makeServer()
+    lazy var server = self.makeTCPServer()
     lazy var client = GossipTCPClient(
-        maxFrame: PacketSealer.maxFrame(maxTransfer: self.settings.gossip.maxTransfer),
+        maxFrameSize: PacketSealer.maxFrameSize(maxTransfer: self.settings.gossip.maxTransferBytes),
         timeout: TimeAmount(self.settings.gossip.exchangeTimeout),
         eventLoop: self.eventLoop
     )
 
     /// The client for peer queries, which bypass the gossip machine.
-    lazy var queryClient = self.makeQueryClient()
+    lazy var peerQueryClient = self.makeQueryClient()
 
     var view: ClusterView?
     /// The latest load and message time of each member in the last view, by name.
@@ -79,14 +79,14 @@ final class ClusterRunner: @unchecked Sendable {
 
     /// Gossip events queued while another event was being processed.
     private var pendingEvents: [GossipEvent] = []
-    private var isStepping = false
+    private var isProcessingEvent = false
     /// The identity with a later epoch that the cluster remembers for this node's name, until the machine is restarted.
     private var supersededBy: MemberIdentity?
     /// Another live node with this node's name, until the conflict is resolved.
     private var conflictingNode: (identity: MemberIdentity, address: PeerAddress)?
     /// Whether the seed list includes members known before the gossip state machine was restarted.
-    var hasFormerMembers = false
-    var restartedAt: Duration?
+    var seedsIncludeFormerMembers = false
+    var gossipRestartedAt: Duration?
     /// The earliest time for the next response to a packet with an outdated epoch.
     var nextStaleEpochResponseAt = Duration.zero
 
@@ -95,7 +95,7 @@ final class ClusterRunner: @unchecked Sendable {
     private var timer: (at: Duration, task: Scheduled<Void>)?
     var healthReportsSampledAt: Duration?
     var areHealthReportsStale = true
-    var tasks: [RepeatedTask] = []
+    var periodicTasks: [RepeatedTask] = []
     var isResolvingSeeds = false
     var nextSeedLookupAt = Duration.zero
     var nextAddressCheckAt = Duration.zero
@@ -125,11 +125,11 @@ final class ClusterRunner: @unchecked Sendable {
             adoptionPolicy: settings.adoptionPolicy,
             eventLoop: eventLoop
         )
-        self.seedLookup = SeedLookup(eventLoop: eventLoop, settings: settings.lookup)
+        self.seedLookup = SeedLookup(eventLoop: eventLoop, settings: settings.seedLookupOptions)
         let local = MemberIdentity(name: settings.nodeName, epoch: settings.epoch)
         self.localIdentity = local
         self.metadata = settings.metadata
-        let maxTransfer = settings.gossip.maxTransfer
+        let maxTransfer = settings.gossip.maxTransferBytes
         self.sealer = PacketSealer(
             localIdentity: local,
             cluster: settings.clusterName,
@@ -143,7 +143,7 @@ final class ClusterRunner: @unchecked Sendable {
             maxTransfer: maxTransfer
         )
         self.seeds = SeedTable(settings.seeds)
-        self.seedDiagnostics = SeedDiagnostics(gracePeriod: settings.lookup.gracePeriod)
+        self.seedDiagnostics = SeedDiagnostics(gracePeriod: settings.seedLookupOptions.gracePeriod)
     }
 
     /// The monotonic time.
@@ -163,22 +163,22 @@ final class ClusterRunner: @unchecked Sendable {
 
     /// Carries out effects, then processes the events that these have caused.
     func perform(_ effects: [GossipEffect]) {
-        let wasStepping = self.isStepping
-        self.isStepping = true
+        let wasStepping = self.isProcessingEvent
+        self.isProcessingEvent = true
         self.performInOrder(effects)
-        self.isStepping = wasStepping
+        self.isProcessingEvent = wasStepping
         self.processEvents()
     }
 
     private func processEvents() {
-        guard !self.isStepping else { return }
-        self.isStepping = true
+        guard !self.isProcessingEvent else { return }
+        self.isProcessingEvent = true
         while !self.pendingEvents.isEmpty {
             let event = self.pendingEvents.removeFirst()
             guard let effects = self.machine?.step(now: self.gossipTime, event: event) else { continue }
             self.performInOrder(effects)
         }
-        self.isStepping = false
+        self.isProcessingEvent = false
         if let supersededBy {
             self.supersededBy = nil
             self.restartWithNewEpoch(after: supersededBy)
@@ -211,7 +211,7 @@ final class ClusterRunner: @unchecked Sendable {
             self.savedOverrides = overrides
             self.persister.save(overrides) { self.log.logSaveFailure($0, now: self.now) }
         case .joined: self.handleJoined()
-        case .noPeersFound: self.reportAlone()
+        case .noPeersFound: self.logNoPeersFound()
         case .nameConflict(let holder, let address): self.conflictingNode = (holder, address)
         case .staleEpoch(let holder): self.supersededBy = holder
         case .surveyCompleted(let result): self.completeSurvey(result)

@@ -3,7 +3,7 @@ import Gossip
 /// A member's latest load report and the time of its last direct message.
 struct MemberLoad {
     /// The maximum number of per-pool request rates stored for one member.
-    private static let maxRates = 4_096
+    private static let maxPoolRates = 4_096
 
     let identity: MemberIdentity
     /// When the member's last message arrived, or nil before the first.
@@ -23,7 +23,7 @@ struct MemberLoad {
         self.load.inFlight = report.inFlight
         self.load.connections = report.connections
         self.load.accepted = report.accepted
-        for rate in report.rates where self.rates.count < Self.maxRates || self.rates[rate.key] != nil {
+        for rate in report.rates where self.rates.count < Self.maxPoolRates || self.rates[rate.key] != nil {
             self.rates[rate.key] = rate.milliPerSecond == 0 ? nil : rate.milliPerSecond
         }
     }

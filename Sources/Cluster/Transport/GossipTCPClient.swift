@@ -11,18 +11,18 @@ final class GossipTCPClient {
 
     private let maxExchanges: Int
     private let eventLoop: any EventLoop
-    private let maxFrame: Int
+    private let maxFrameSize: Int
     private let timeout: TimeAmount
     private var exchanges: [OutboundExchange] = []
 
     init(
         maxExchanges: Int = GossipTCPClient.maxExchanges,
-        maxFrame: Int,
+        maxFrameSize: Int,
         timeout: TimeAmount,
         eventLoop: any EventLoop
     ) {
         self.maxExchanges = maxExchanges
-        self.maxFrame = maxFrame
+        self.maxFrameSize = maxFrameSize
         self.timeout = timeout
         self.eventLoop = eventLoop
     }
@@ -46,7 +46,7 @@ final class GossipTCPClient {
         guard self.exchanges.count < self.maxExchanges else { return false }
         let exchange = OutboundExchange(
             request: request,
-            frame: FrameBuffer(maxSize: self.maxFrame, headerSize: SealHeader.maxSize),
+            frame: FrameBuffer(maxSize: self.maxFrameSize, headerSize: SealHeader.maxSize),
             precheck: precheck
         )
         exchange.completion = { [weak self, weak exchange] end in

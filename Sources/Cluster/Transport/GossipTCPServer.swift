@@ -11,7 +11,7 @@ import NIOPosix
 final class GossipTCPServer: @unchecked Sendable {
     static let maxConnections = 64
     /// The limit on the bytes of all incomplete requests together, as a multiple of the largest frame.
-    private static let maxFrames = 4
+    private static let maxBufferedFrames = 4
     /// The listen backlog: connections that the kernel may hold until they are accepted.
     private static let backlog: CInt = 128
 
@@ -29,7 +29,7 @@ final class GossipTCPServer: @unchecked Sendable {
     }
 
     let callbacks: Callbacks
-    let maxFrame: Int
+    let maxFrameSize: Int
     let timeout: TimeAmount
     private let eventLoop: any EventLoop
     private var channel: (any Channel)?
@@ -37,9 +37,9 @@ final class GossipTCPServer: @unchecked Sendable {
     private var connections: [InboundExchange] = []
     private var bufferedBytes = 0
 
-    init(callbacks: Callbacks, maxFrame: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
+    init(callbacks: Callbacks, maxFrameSize: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
         self.callbacks = callbacks
-        self.maxFrame = maxFrame
+        self.maxFrameSize = maxFrameSize
         self.timeout = timeout
         self.eventLoop = eventLoop
     }
@@ -93,7 +93,7 @@ final class GossipTCPServer: @unchecked Sendable {
     /// - Returns: Whether this connection may continue.
     func reserveBufferBytes(_ count: Int, by connection: InboundExchange) -> Bool {
         self.bufferedBytes += count
-        while self.bufferedBytes > self.maxFrame * Self.maxFrames {
+        while self.bufferedBytes > self.maxFrameSize * Self.maxBufferedFrames {
             let largest = self.connections.max { $0.bufferedBytes < $1.bufferedBytes }
             guard let largest, largest !== connection, largest.bufferedBytes > 0 else { return false }
             self.callbacks.onConnectionFailed(.rejected, largest.remoteAddress, largest.bufferedBytes)

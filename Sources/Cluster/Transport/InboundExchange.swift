@@ -25,7 +25,7 @@ final class InboundExchange: ChannelInboundHandler {
 
     init(server: GossipTCPServer) {
         self.server = server
-        self.state = .reading(FrameBuffer(maxSize: server.maxFrame, headerSize: SealHeader.maxSize))
+        self.state = .reading(FrameBuffer(maxSize: server.maxFrameSize, headerSize: SealHeader.maxSize))
     }
 
     var isResponding: Bool {

@@ -24,7 +24,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
     }
 
     /// Replaces the element at an index, or appends it if the index is `endIndex`.
-    package mutating func put(_ element: Element, at index: Int) {
+    package mutating func setOrAppend(_ element: Element, at index: Int) {
         if index == endIndex { append(element) } else { self[index] = element }
     }
 
@@ -77,7 +77,7 @@ package struct ListPatch<Element: Sendable>: Sendable {
     }
 
     /// Returns the elements that the patch replaces or truncates; they may reappear at other indices.
-    package func displaced<Other>(in list: [Other]) -> [Other] {
+    package func replacedElements<Other>(in list: [Other]) -> [Other] {
         changes.filter { $0.index < list.count }.map { list[$0.index] } + list.dropFirst(count)
     }
 

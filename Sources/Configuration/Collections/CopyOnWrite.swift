@@ -28,7 +28,7 @@ package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked S
     }
 
     /// Identifies the shared storage; valid as long as one of the copies exists.
-    package var identity: ObjectIdentifier { ObjectIdentifier(box) }
+    package var storageIdentifier: ObjectIdentifier { ObjectIdentifier(box) }
 
     @inlinable
     package static func == (one: Self, other: Self) -> Bool { one.box === other.box || one.value == other.value }
@@ -37,7 +37,7 @@ package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked S
 /// Interns recently parsed values, so that equal ones share memory.
 struct RecentValueInterner<Value: Equatable & Sendable> {
     /// The number of recent values to keep.
-    private static var limit: Int { 32 }
+    private static var capacity: Int { 32 }
 
     /// Most recently used first.
     private var values: [CopyOnWrite<Value>] = []
@@ -46,6 +46,6 @@ struct RecentValueInterner<Value: Equatable & Sendable> {
     mutating func intern(_ value: inout CopyOnWrite<Value>) {
         if let index = values.firstIndex(of: value) { value = values.remove(at: index) }
         values.insert(value, at: 0)
-        if values.count > Self.limit { values.removeLast() }
+        if values.count > Self.capacity { values.removeLast() }
     }
 }

@@ -29,14 +29,14 @@ package indirect enum ConditionExpression: Hashable {
     }
 
     /// Simplifies the expression for a given listener.
-    package func resolved(_ listener: ListenerInfo) -> Self {
+    package func simplified(_ listener: ListenerInfo) -> Self {
         switch self {
         case .constant, .condition, .unknown: return self
         case .secure: return .constant(listener.isSecure)
         case .port(let port): return .constant(listener.port == port)
-        case .not(let inner): return inner.resolved(listener).negated(listener)
-        case .all(let parts): return Self.joined(parts, listener, neutral: true)
-        case .any(let parts): return Self.joined(parts, listener, neutral: false)
+        case .not(let inner): return inner.simplified(listener).negated(listener)
+        case .all(let parts): return Self.joinedOperands(parts, listener, neutral: true)
+        case .any(let parts): return Self.joinedOperands(parts, listener, neutral: false)
         }
     }
 
@@ -47,14 +47,14 @@ package indirect enum ConditionExpression: Hashable {
         case .condition(let condition): .condition(condition.negated)
         case .not(let inner): inner
         case .secure, .port, .unknown: self
-        case .all(let parts): Self.joined(parts.map { .not($0) }, listener, neutral: false)
-        case .any(let parts): Self.joined(parts.map { .not($0) }, listener, neutral: true)
+        case .all(let parts): Self.joinedOperands(parts.map { .not($0) }, listener, neutral: false)
+        case .any(let parts): Self.joinedOperands(parts.map { .not($0) }, listener, neutral: true)
         }
     }
 
-    private static func joined(_ parts: [Self], _ listener: ListenerInfo, neutral: Bool) -> Self {
+    private static func joinedOperands(_ parts: [Self], _ listener: ListenerInfo, neutral: Bool) -> Self {
         var rest: [Self] = []
-        for part in parts.map({ $0.resolved(listener) }) {
+        for part in parts.map({ $0.simplified(listener) }) {
             switch part {
             case .constant(neutral): continue
             case .constant: return .constant(!neutral)
@@ -63,13 +63,13 @@ package indirect enum ConditionExpression: Hashable {
             default: rest.append(part)
             }
         }
-        rest = merged(rest, areNegated: neutral)
+        rest = mergedBySubject(rest, areNegated: neutral)
         guard rest.count != 1 else { return rest[0] }
         return rest.isEmpty ? .constant(neutral) : neutral ? .all(rest) : .any(rest)
     }
 
     /// Joins conditions on the same subject into one condition with all their patterns.
-    private static func merged(_ parts: [Self], areNegated: Bool) -> [Self] {
+    private static func mergedBySubject(_ parts: [Self], areNegated: Bool) -> [Self] {
         var merged: [Self] = []
         for part in parts {
             guard case .condition(let condition) = part, condition.isNegated == areNegated,
@@ -90,12 +90,12 @@ package indirect enum ConditionExpression: Hashable {
     /// Returns the disjunctive normal form: an OR of lists of ANDed conditions.
     ///
     /// Unsupported conditions are nil. The result is nil if it would exceed ``maxAlternatives`` lists.
-    package func alternatives(isNegated: Bool = false) -> [[Condition?]]? {
+    package func disjunctiveNormalForm(isNegated: Bool = false) -> [[Condition?]]? {
         switch self {
         case .constant(let value): return value != isNegated ? [[]] : []
         case .condition(let condition): return [[isNegated ? condition.negated : condition]]
         case .secure, .port, .unknown: return [[nil]]
-        case .not(let inner): return inner.alternatives(isNegated: !isNegated)
+        case .not(let inner): return inner.disjunctiveNormalForm(isNegated: !isNegated)
         case .all(let parts): return isNegated ? Self.disjunction(parts, isNegated) : Self.conjunction(parts, isNegated)
         case .any(let parts): return isNegated ? Self.conjunction(parts, isNegated) : Self.disjunction(parts, isNegated)
         }
@@ -106,7 +106,7 @@ package indirect enum ConditionExpression: Hashable {
     private static func disjunction(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
         var sum: [[Condition?]] = []
         for part in parts {
-            guard let more = part.alternatives(isNegated: isNegated) else { return nil }
+            guard let more = part.disjunctiveNormalForm(isNegated: isNegated) else { return nil }
             sum += more
         }
         return sum.count > maxAlternatives ? nil : sum
@@ -115,7 +115,7 @@ package indirect enum ConditionExpression: Hashable {
     private static func conjunction(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
         var product: [[Condition?]] = [[]]
         for part in parts {
-            guard let more = part.alternatives(isNegated: isNegated) else { return nil }
+            guard let more = part.disjunctiveNormalForm(isNegated: isNegated) else { return nil }
             product = product.flatMap { one in more.map { one + $0 } }
             if product.count > maxAlternatives { return nil }
         }

@@ -47,7 +47,7 @@ package struct Match: Equatable {
     }
 
     /// Whether it matches all requests.
-    package var isEmpty: Bool { self == Match() || self == Match(path: .prefix("/")) }
+    package var matchesAllRequests: Bool { self == Match() || self == Match(path: .prefix("/")) }
 }
 
 /// Converts condition expressions to route matches.
@@ -68,7 +68,7 @@ package struct MatchBuilder {
 
     /// Returns the matches equivalent to an expression: empty if it is never true, nil if it cannot be expressed.
     package func matches(_ expression: ConditionExpression) -> [Match]? {
-        guard let alternatives = expression.alternatives() else { return nil }
+        guard let alternatives = expression.disjunctiveNormalForm() else { return nil }
         var all: [Match] = []
         for conditions in alternatives {
             // Fail closed on an unknown condition: a rejecting route omits the condition, and any other route is
@@ -86,7 +86,7 @@ package struct MatchBuilder {
             }
             for match in matches where !all.contains(match) { all.append(match) }
         }
-        return all.contains { $0.isEmpty } ? all.filter(\.isEmpty) : all
+        return all.contains { $0.matchesAllRequests } ? all.filter(\.matchesAllRequests) : all
     }
 
     private func adding(_ condition: Condition, to match: Match) -> [Match]? {
@@ -98,11 +98,11 @@ package struct MatchBuilder {
             changed.client = client
             return [changed]
         case .method:
-            guard !condition.isNegated, let methods = methods(condition.patterns) else { return nil }
+            guard !condition.isNegated, let methods = literalMethodNames(condition.patterns) else { return nil }
             changed.methods = match.methods.isEmpty ? methods : match.methods.filter(methods.contains)
             return changed.methods.isEmpty ? [] : [changed]
         case .serverName:
-            guard !condition.isNegated, let names = Self.hosts(condition.patterns) else { return nil }
+            guard !condition.isNegated, let names = Self.hostPatterns(condition.patterns) else { return nil }
             changed.serverNames = match.serverNames.isEmpty ? names : match.serverNames.filter(names.contains)
             return changed.serverNames.isEmpty ? [] : [changed]
         case .clientHello:
@@ -111,7 +111,7 @@ package struct MatchBuilder {
             return [changed]
         case .host: return addingHost(condition, to: match)
         case .path:
-            return paths(condition).compactMap { path in
+            return pathMatches(condition).compactMap { path in
                 guard let both = Match.Path.intersection(match.path, path) else { return nil }
                 changed.path = both
                 return changed
@@ -124,7 +124,7 @@ package struct MatchBuilder {
     }
 
     /// The methods that the patterns list; nil unless all are literal method names.
-    private func methods(_ patterns: [Pattern]) -> [String]? {
+    private func literalMethodNames(_ patterns: [Pattern]) -> [String]? {
         var methods: [String] = []
         for pattern in patterns {
             switch pattern.kind {
@@ -142,7 +142,7 @@ package struct MatchBuilder {
     // MARK: Hosts
 
     /// The hosts in the form that `match.host` takes; nil when a regular expression is needed.
-    static func hosts(_ patterns: [Pattern]) -> [String]? {
+    static func hostPatterns(_ patterns: [Pattern]) -> [String]? {
         var hosts: [String] = []
         for pattern in patterns {
             var name = pattern.text.lowercased()
@@ -161,7 +161,7 @@ package struct MatchBuilder {
 
     private func addingHost(_ condition: Condition, to match: Match) -> [Match]? {
         var changed = match
-        if !condition.isNegated, let hosts = Self.hosts(condition.patterns) {
+        if !condition.isNegated, let hosts = Self.hostPatterns(condition.patterns) {
             changed.hosts = match.hosts.isEmpty ? hosts : Self.commonHosts(match.hosts, hosts)
             return changed.hosts.isEmpty ? [] : [changed]
         }
@@ -170,7 +170,7 @@ package struct MatchBuilder {
         var expression = Pattern.regex(of: condition.patterns.map { Pattern(kind: $0.kind, text: $0.text) })
         let mayEnd = condition.patterns.contains { $0.kind == .exact || $0.kind == .suffix || $0.text.hasSuffix("$") }
         if mayEnd { expression = "(?:\(expression))(?::[0-9]+)?" }
-        let test = Match.Test.regex("(?i)" + (condition.isNegated ? Pattern.negated(of: expression) : expression))
+        let test = Match.Test.regex("(?i)" + (condition.isNegated ? Pattern.negatedRegex(of: expression) : expression))
         return adding(test, "headers", "host", to: match)
     }
 

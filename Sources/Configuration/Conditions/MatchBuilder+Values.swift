@@ -5,18 +5,18 @@ extension MatchBuilder {
     private static let maxSeparatePaths = 4
 
     /// Converts a path condition to the equivalent path matches.
-    package func paths(_ condition: Condition) -> [Match.Path] {
+    package func pathMatches(_ condition: Condition) -> [Match.Path] {
         guard !condition.isNegated else {
             let expression = Pattern.regex(of: condition.patterns)
-            return [.regex(Pattern.negated(of: expression))]
+            return [.regex(Pattern.negatedRegex(of: expression))]
         }
-        let paths = condition.patterns.map(path)
+        let paths = condition.patterns.map(pathMatch)
         let arePlain = paths.allSatisfy { if case .regex = $0 { false } else { true } }
         guard paths.count > 1, !arePlain || paths.count > Self.maxSeparatePaths else { return paths }
         return [.regex(Pattern.regex(of: condition.patterns))]
     }
 
-    private func path(_ pattern: Pattern) -> Match.Path {
+    private func pathMatch(_ pattern: Pattern) -> Match.Path {
         let text = Self.percentEncoded(pattern.text)
         switch pattern.kind {
         case .anything: return .any
@@ -54,7 +54,7 @@ extension MatchBuilder {
         if condition.isNegated {
             guard negatesWithRegex else { return nil }
             return (adding(.present(false), key, name, to: match) ?? [])
-                + (adding(.regex(Pattern.negated(of: expression)), key, name, to: match) ?? [])
+                + (adding(.regex(Pattern.negatedRegex(of: expression)), key, name, to: match) ?? [])
         }
         guard condition.patterns.count == 1, let pattern = condition.patterns.first, !pattern.ignoresCase else {
             return adding(.regex(expression), key, name, to: match)
@@ -107,9 +107,9 @@ extension Match.Path {
         case (.any, let path), (let path, .any): return path
         case (.exact(let one), .exact(let other)): return one == other ? .exact(one) : nil
         case (.exact(let path), .prefix(let prefix)), (.prefix(let prefix), .exact(let path)):
-            return covers(prefix, path) ? .exact(path) : nil
+            return prefixContainsPath(prefix, path) ? .exact(path) : nil
         case (.prefix(let one), .prefix(let other)):
-            return covers(one, other) ? .prefix(other) : covers(other, one) ? .prefix(one) : nil
+            return prefixContainsPath(one, other) ? .prefix(other) : prefixContainsPath(other, one) ? .prefix(one) : nil
         case (.regex(let expression), .prefix(let prefix)), (.prefix(let prefix), .regex(let expression)):
             if expression.hasPrefix(Pattern.escaped(prefix) + "/") { return .regex(expression) }
             return .regex("(?=\(Pattern.escaped(prefix))(?:/|$))(?:\(expression))")
@@ -123,7 +123,7 @@ extension Match.Path {
         }
     }
 
-    private static func covers(_ prefix: String, _ path: String) -> Bool {
+    private static func prefixContainsPath(_ prefix: String, _ path: String) -> Bool {
         prefix == "/" || path == prefix || path.hasPrefix(prefix + "/")
     }
 }

@@ -72,7 +72,7 @@ package struct Pattern: Hashable {
     }
 
     /// The regular expression for all values that another one does not match.
-    package static func negated(of regex: String) -> String {
+    package static func negatedRegex(of regex: String) -> String {
         let isOne = !regex.utf8.contains(UInt8(ascii: "|"))
         return isOne ? "(?!\(regex)$).*" : "(?!(?:\(regex))$).*"
     }

@@ -12,13 +12,13 @@ package struct ConfigurationFragment: Sendable, Equatable {
     package var backendLists: [String: String] = [:]
     package var certificates: [SuppliedCertificate] = []
     /// The CAs and client certificate for each pool with `tls`, by pool name.
-    package var backendTrust: [String: SuppliedBackendTLS] = [:]
+    package var backendTLSByPool: [String: SuppliedBackendTLS] = [:]
     /// The hosts that a `tls: auto` listener orders certificates for; nil for all hosts of the routes.
     package var acmeHosts: [String]?
     /// Maps each regex generated from a path to that path, which determines the route's ownership and rank.
     package var originalPaths: [String: String] = [:]
     /// Whether all routes count a client's requests against one limit.
-    package var sharesLimits = false
+    package var sharesLimitsAcrossRoutes = false
     /// Whether the node's operator wrote the fragment, which may then set the listeners' trusted proxies.
     package var isOperatorOwned = false
 
@@ -56,7 +56,7 @@ package struct ConfigurationFragment: Sendable, Equatable {
         }
     }
 
-    package var age: FragmentAge { FragmentAge(creationTime: creationTime, origin: origin) }
+    package var ageSortKey: FragmentAge { FragmentAge(creationTime: creationTime, origin: origin) }
 
     /// The suffix appended to this fragment's pool names after `@`.
     var poolNameSuffix: String {

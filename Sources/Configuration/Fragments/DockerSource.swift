@@ -18,16 +18,16 @@ extension DockerSource {
         }
         guard let url = section.field("url") else { return docker.listeners.isEmpty ? nil : docker }
         section.field("socket")?.fail("socket and url exclude each other; keep one")
-        guard let engine = readEngine(url) else { return nil }
+        guard let engine = readEngineURL(url) else { return nil }
         docker.engine = engine
         return docker.listeners.isEmpty ? nil : docker
     }
 
-    private static func readEngine(_ field: ConfigurationValue) -> Endpoint? {
+    private static func readEngineURL(_ field: ConfigurationValue) -> Endpoint? {
         guard let url = field.webURL(expecting: "the URL of an engine, such as http://127.0.0.1:2375") else {
             return nil
         }
-        guard !url.isSecure else {
+        guard !url.isHTTPS else {
             field.fail(
                 "must begin with http://, since Apus has no client certificate for the engine; use a socket proxy"
             )

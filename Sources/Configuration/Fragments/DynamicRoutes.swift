@@ -12,48 +12,50 @@ struct DynamicRoutes {
 
     private let listener: String
     private let isDynamicListener: Bool
-    private let ordersCertificates: Bool
+    private let usesACME: Bool
     /// The static catch-all route; empty if there is none.
-    private var catchAll: [RouteGroup] = []
+    private var catchAllGroups: [RouteGroup] = []
     /// The hosts and paths that static routes match unconditionally.
-    private var staticClaims: Set<RouteClaim> = []
+    private var staticRouteClaims: Set<RouteClaim> = []
     private var buckets = [RouteBucket](repeating: RouteBucket(), count: RouteGroup.wildcardBucket + 1)
     /// Indices of the buckets that have changed.
     private var staleBuckets: Set<Int> = []
     /// The number of fragments that request a certificate, by host.
-    private var certificateRequests = ShardedTable<Int>()
+    private var certificateRequestCountByHost = ShardedTable<Int>()
     /// For each host whose certificate request count changed since the last update, whether it needed a certificate
     /// before.
-    private var previouslyRequested: [String: Bool] = [:]
+    private var certificateWasRequestedByHost: [String: Bool] = [:]
     private var dynamicRouteCount = 0
     /// The maximum number of dynamic routes that this listener can hold.
-    private let capacity: Int
+    private let maxDynamicRoutes: Int
 
     /// `listener` is a static listener or the initial state of a ``DynamicListener``.
     init(to listener: Listener, isDynamicListener: Bool) {
-        (self.listener, self.isDynamicListener, capacity) = (
+        (self.listener, self.isDynamicListener, maxDynamicRoutes) = (
             listener.name, isDynamicListener, Self.maxRoutes - listener.routes.count
         )
-        ordersCertificates = listener.tls?.ordersForRouteHosts == true
-        let first = listener.leadingRoutes
+        usesACME = listener.tls?.ordersForRouteHosts == true
+        let first = listener.routesWithoutCatchAll
         if var route = listener.routes.dropFirst(first.count).first {
             // Give the catch-all route's limits a fixed scope name, because dynamic routes shift its index differently
             // on each node.
             route.limitScope = "\(first.count)"
-            catchAll = [RouteGroup(bucket: RouteGroup.wildcardBucket, routes: [route])]
+            catchAllGroups = [RouteGroup(bucket: RouteGroup.wildcardBucket, routes: [route])]
         }
         for route in first
-        where route.match.hasOnlyHostAndPath && route.schemeOnlyRedirect == nil && !route.hasMappedTarget {
-            staticClaims.formUnion(RouteClaim.all(of: route.match))
+        where route.match.hasOnlyHostAndPath && route.schemeOnlyRedirect == nil && !route.selectsPoolFromMap {
+            staticRouteClaims.formUnion(RouteClaim.claims(of: route.match))
         }
     }
 
     /// The groups as of the last ``update(poolIndex:)``; see ``Listener/dynamicRoutes``.
-    var groups: [RouteGroup] { dynamicRouteCount == 0 ? [] : buckets.flatMap(\.groups) + catchAll }
+    var groups: [RouteGroup] { dynamicRouteCount == 0 ? [] : buckets.flatMap(\.groups) + catchAllGroups }
 
     // MARK: Fragments
 
-    func hasCapacity(for fragment: ParsedFragment) -> Bool { dynamicRouteCount + routeCount(of: fragment) <= capacity }
+    func hasCapacity(for fragment: ParsedFragment) -> Bool {
+        dynamicRouteCount + routeCount(of: fragment) <= maxDynamicRoutes
+    }
 
     mutating func add(_ fragment: ParsedFragment) {
         dynamicRouteCount += routeCount(of: fragment)
@@ -73,7 +75,8 @@ struct DynamicRoutes {
     /// Calls `body` for each host of each of the fragment's routes on this listener.
     private mutating func forEachEntry(_ read: ParsedFragment, _ body: (inout RouteBucket, RouteBucket.Entry) -> Void) {
         for (number, (name, route)) in read.content.routes.enumerated() where name == listener {
-            for (host, claim) in RouteClaim.all(of: route.match, writtenPaths: read.fragment.originalPaths).enumerated()
+            for (host, claim) in RouteClaim.claims(of: route.match, writtenPaths: read.fragment.originalPaths)
+                .enumerated()
             {
                 let entry = RouteBucket.Entry(
                     parsed: read,
@@ -91,10 +94,10 @@ struct DynamicRoutes {
     }
 
     private mutating func countCertificateRequests(of read: ParsedFragment, by step: Int) {
-        for host in read.fragment.acmeHosts ?? [] where ordersCertificates {
-            let count = certificateRequests[host] ?? 0
-            previouslyRequested[host] = previouslyRequested[host] ?? (count > 0)
-            certificateRequests[host] = count + step > 0 ? count + step : nil
+        for host in read.fragment.acmeHosts ?? [] where usesACME {
+            let count = certificateRequestCountByHost[host] ?? 0
+            certificateWasRequestedByHost[host] = certificateWasRequestedByHost[host] ?? (count > 0)
+            certificateRequestCountByHost[host] = count + step > 0 ? count + step : nil
         }
     }
 
@@ -113,7 +116,8 @@ struct DynamicRoutes {
     ///
     /// `poolIndex` maps a pool name to its index in the merged configuration.
     mutating func update(poolIndex: (String) -> Int) -> (refusals: Bool, orderedHosts: Bool) {
-        for (host, wasWanted) in previouslyRequested where wasWanted != (certificateRequests[host] != nil) {
+        for (host, wasWanted) in certificateWasRequestedByHost
+        where wasWanted != (certificateRequestCountByHost[host] != nil) {
             let index = RouteGroup.bucket(of: .exact(host))
             buckets[index].invalidateAll()
             staleBuckets.insert(index)
@@ -127,7 +131,7 @@ struct DynamicRoutes {
             if before.flatMap(\.acmeHosts) != after.flatMap(\.acmeHosts) { differ.orderedHosts = true }
             buckets[index] = bucket
         }
-        (staleBuckets, previouslyRequested) = ([], [:])
+        (staleBuckets, certificateWasRequestedByHost) = ([], [:])
         return differ
     }
 
@@ -147,8 +151,8 @@ struct DynamicRoutes {
             let own = bucket == RouteGroup.wildcardBucket ? rest.prefix(1) : rest.prefix(while: first.hasSameRoute)
             rest = rest.dropFirst(own.count)
             let read = first.parsed
-            var route = read.renumbered(read.content.routes[Int(first.routeIndex)].route, by: poolIndex)
-            let claims = RouteClaim.all(of: route.match, writtenPaths: read.fragment.originalPaths)
+            var route = read.remappingPoolIndices(read.content.routes[Int(first.routeIndex)].route, by: poolIndex)
+            let claims = RouteClaim.claims(of: route.match, writtenPaths: read.fragment.originalPaths)
             var (free, reason) = ([Route.Host?](), String?.none)
             for entry in own {
                 let claim = claims[Int(entry.hostIndex)]
@@ -166,10 +170,10 @@ struct DynamicRoutes {
             guard !free.isEmpty else { continue }
             if free.count < claims.count { route.match.hosts = free.compactMap(\.self) }
             routes.append(route)
-            guard ordersCertificates else { continue }
+            guard usesACME else { continue }
             for case .exact(let host) in route.match.hosts
-            where read.fragment.acmeHosts == nil || certificateRequests[host] != nil {
-                ordered[host] = min(read.fragment.age, ordered[host] ?? read.fragment.age)
+            where read.fragment.acmeHosts == nil || certificateRequestCountByHost[host] != nil {
+                ordered[host] = min(read.fragment.ageSortKey, ordered[host] ?? read.fragment.ageSortKey)
             }
         }
         let hosts = ordered.map { RouteGroup.ACMEHost(age: $1, host: $0) }.sorted()
@@ -183,14 +187,14 @@ struct DynamicRoutes {
         let owner =
             isClaimedByStaticRoute(claim)
             ? "the node's own configuration" : oldest === fragment ? nil : oldest?.fragment.origin
-        return owner.map { "\(claim.text) already belongs to \($0); change one of them" }
+        return owner.map { "\(claim.displayText) already belongs to \($0); change one of them" }
     }
 
     /// Whether a static route claims this host and path; a route for a whole host claims all its paths.
     private func isClaimedByStaticRoute(_ claim: RouteClaim) -> Bool {
-        guard !staticClaims.isEmpty else { return false }
+        guard !staticRouteClaims.isEmpty else { return false }
         let whole = RouteClaim(host: claim.host, regex: claim.regex, path: nil)
-        return [claim, whole, RouteClaim(host: nil, path: claim.path)].contains(where: staticClaims.contains)
+        return [claim, whole, RouteClaim(host: nil, path: claim.path)].contains(where: staticRouteClaims.contains)
     }
 }
 

@@ -34,7 +34,8 @@ struct FragmentContent: Sendable {
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem]
     ) {
-        let allowedKeys = fragment.isOperatorOwned ? AllowedKeys.controllerConfigMap : AllowedKeys.tenant
+        let allowedKeys =
+            fragment.isOperatorOwned ? AllowedConfigurationKeys.controllerConfigMap : AllowedConfigurationKeys.tenant
         let report = ValidationReport(forFragment: fragment.origin, allowedKeys: allowedKeys)
         let tree = fragment.tree
         let root = ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report)
@@ -43,13 +44,13 @@ struct FragmentContent: Sendable {
             let named = section.field("pools")?.namedEntries("pools", limit: Configuration.poolLimit) ?? []
             pools = named.map { entry in
                 var pool = Pool.read(entry, of: fragment.poolNameSuffix, supplied: fragment.backendLists[entry.name])
-                guard let trust = fragment.backendTrust[entry.name] else { return pool }
+                guard let trust = fragment.backendTLSByPool[entry.name] else { return pool }
                 report.deferCheck(file: .suppliedTrust(trust), at: entry.field)
                 pool.tls?.supplied = trust
                 pool.tls?.verifyDepth = trust.verifyDepth
                 return pool
             }
-            let names = PoolNames(forFragment: named.map(\.name), first: Self.firstPoolIndex)
+            let names = PoolNameResolver(forFragment: named.map(\.name), first: Self.firstPoolIndex)
             for entry in section.field("listeners")?.namedEntries("listeners", limit: listeners.count + 1) ?? [] {
                 read += readListener(entry, pools: names, listeners: listeners, of: fragment)
             }
@@ -83,13 +84,13 @@ struct FragmentContent: Sendable {
 
     private mutating func readListener(
         _ entry: NamedConfigurationValue,
-        pools: PoolNames,
+        pools: PoolNameResolver,
         listeners: AccessByListener,
         of fragment: ConfigurationFragment
     ) -> [(listener: String, route: Route, path: String)] {
         guard let access = listeners[entry.name] else {
             let open = listeners.keys.sorted().joined(separator: ", ")
-            entry.failAtKey("this listener accepts no routes from this source; use one of: \(open)")
+            entry.reportErrorAtKey("this listener accepts no routes from this source; use one of: \(open)")
             return []
         }
         if fragment.isOperatorOwned {
@@ -102,7 +103,7 @@ struct FragmentContent: Sendable {
         let fields = list?.list(of: "routes", limit: Listener.routeLimit) ?? []
         return fields.enumerated().compactMap { index, field in
             guard var route = Route.read(field, pools: pools, access: access)?.route else { return nil }
-            route.limitScope = fragment.sharesLimits ? fragment.origin : "\(fragment.origin) \(index)"
+            route.limitScope = fragment.sharesLimitsAcrossRoutes ? fragment.origin : "\(fragment.origin) \(index)"
             if fragment.source == .kubernetes, route.authentication != access.authentication {
                 route.hasHostScopedIdentity = true
             }

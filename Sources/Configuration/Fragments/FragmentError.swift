@@ -25,6 +25,6 @@ struct SortableFragmentError: Equatable {
     var diagnostic: FragmentError
 
     init(_ diagnostic: FragmentError, of fragment: ConfigurationFragment) {
-        (age, self.diagnostic) = (fragment.age, diagnostic)
+        (age, self.diagnostic) = (fragment.ageSortKey, diagnostic)
     }
 }

@@ -4,12 +4,12 @@
 package struct FragmentMerger {
     private var sources: [FragmentTable] = []
     /// The cache of parsed fragments, by origin.
-    private var parsedByOrigin = ShardedTable<ParsedFragment>()
+    private var parsedFragmentsByOrigin = ShardedTable<ParsedFragment>()
     /// The listener settings that the cached fragments were parsed with.
     private var inheritedAccessBySource: [FragmentSource: FragmentContent.AccessByListener] = [:]
     private var merged: MergedFragments?
-    private var recentRoutes = RecentValueInterner<Route.Options>()
-    private var recentPools = RecentValueInterner<Pool.Options>()
+    private var routeOptionsInterner = RecentValueInterner<Route.Options>()
+    private var poolOptionsInterner = RecentValueInterner<Pool.Options>()
     private let host: String?
 
     /// Creates a merger; `host` prefixes container backend names, since Docker engines on different hosts assign the
@@ -39,13 +39,15 @@ package struct FragmentMerger {
             }
         }
         if listeners != self.inheritedAccessBySource || sources.count != self.sources.count {
-            (parsedByOrigin, merged, self.sources) = (ShardedTable(), nil, sources.map { _ in FragmentTable() })
+            (parsedFragmentsByOrigin, merged, self.sources) = (
+                ShardedTable(), nil, sources.map { _ in FragmentTable() }
+            )
         }
         var (removed, inserted) = ([ParsedFragment](), [ParsedFragment]())
         for (present, former) in zip(sources, self.sources) {
             for origin in present.names(differingFrom: former) {
-                if let old = parsedByOrigin[origin] { removed.append(old) }
-                parsedByOrigin[origin] = nil
+                if let old = parsedFragmentsByOrigin[origin] { removed.append(old) }
+                parsedFragmentsByOrigin[origin] = nil
                 guard let fragment = present[origin], let own = listeners[fragment.source] else { continue }
                 let open =
                     fragment.listenerTemplates.isEmpty ? own : fragment.listenerTemplates.compactMapValues { own[$0] }
@@ -55,14 +57,15 @@ package struct FragmentMerger {
                         as: FragmentContent(fragment, for: open, checkRegex: checkRegex, checkFile: checkFile)
                     )
                 )
-                parsedByOrigin[origin] = inserted.last
+                parsedFragmentsByOrigin[origin] = inserted.last
             }
         }
         (self.sources, self.inheritedAccessBySource) = (sources, listeners)
         let kept = merged.take().flatMap {
-            $0.staticConfiguration == file ? $0.replacing(removed, by: inserted, among: parsedByOrigin) : nil
+            $0.staticConfiguration == file
+                ? $0.replacingFragments(removed, by: inserted, among: parsedFragmentsByOrigin) : nil
         }
-        let whole = kept ?? MergedFragments(parsedByOrigin, to: file)
+        let whole = kept ?? MergedFragments(parsedFragmentsByOrigin, to: file)
         merged = whole
         return (whole.configuration, whole.diagnostics)
     }
@@ -72,9 +75,9 @@ package struct FragmentMerger {
         -> ParsedFragment
     {
         var content = content
-        for index in content.routes.indices { recentRoutes.intern(&content.routes[index].route.options) }
+        for index in content.routes.indices { routeOptionsInterner.intern(&content.routes[index].route.options) }
         for index in content.pools.indices {
-            recentPools.intern(&content.pools[index].options)
+            poolOptionsInterner.intern(&content.pools[index].options)
             content.pools[index].origin = fragment.origin
             guard let host, fragment.source == .docker else { continue }
             for backendIndex in content.pools[index].backends.indices {
@@ -98,7 +101,7 @@ final class ParsedFragment: Equatable, Sendable {
     static func == (one: ParsedFragment, other: ParsedFragment) -> Bool { one === other }
 
     /// Returns a route with the pool indices of the merged configuration, which `poolIndex` looks up by name.
-    func renumbered(_ route: Route, by poolIndex: (String) -> Int) -> Route {
+    func remappingPoolIndices(_ route: Route, by poolIndex: (String) -> Int) -> Route {
         func index(_ own: Int) -> Int {
             own < FragmentContent.firstPoolIndex
                 ? own : poolIndex(content.pools[own - FragmentContent.firstPoolIndex].name)

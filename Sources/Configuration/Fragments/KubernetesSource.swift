@@ -50,7 +50,7 @@ package struct KubernetesSource: Sendable, Equatable {
 }
 
 extension KubernetesSource {
-    private static let listLimit = 256
+    private static let maxListEntries = 256
 
     /// Parses the `kubernetes` section, given the static listeners and the node's other listening addresses.
     static func read(_ field: ConfigurationValue, among listeners: [Listener], beside others: [Endpoint?]) -> Self? {
@@ -61,7 +61,7 @@ extension KubernetesSource {
         ]
         guard let section = Section(field, keys: keys) else { return nil }
         var source = Self(listeners: FragmentSource.kubernetes.readListeners(section, among: listeners))
-        source.server = section.readOptional("server", readServer)
+        source.server = section.readOptional("server", readServerURL)
         source.tokenFile = section.read("token_file", default: source.tokenFile) { $0.absolutePath(of: "a file") }
         source.caFile = section.read("ca", default: source.caFile) { $0.caFile() }
         source.className = section.read("class", default: source.className) { $0.name() }
@@ -72,24 +72,26 @@ extension KubernetesSource {
         }
         source.hasExclusiveHosts = section.read("exclusive_hosts", default: false) { $0.boolean() }
         source.externalHosts =
-            section.field("external_hosts")?.list(of: "hosts", limit: listLimit).compactMap(Route.Host.read) ?? []
+            section.field("external_hosts")?.list(of: "hosts", limit: maxListEntries).compactMap(Route.Host.read) ?? []
         source.configMap = section.readOptional("config_map", readNamespacedName)
         source.defaultCertificate = section.readOptional("default_certificate", readNamespacedName)
         source.publishedService = section.readOptional("publish_service", readNamespacedName)
         if let addresses = section.field("publish_address") {
             section.field("publish_service")?.fail("publish_service and publish_address exclude each other; keep one")
-            source.publishedAddresses = addresses.list(of: "addresses", limit: listLimit).compactMap(readAddress)
+            source.publishedAddresses = addresses.list(of: "addresses", limit: maxListEntries).compactMap(
+                readPublishedAddress
+            )
         }
         let taken = (listeners.map(\.address) + others).compactMap(\.self)
         source.gateways = section.readOptional("gateways") { GatewaySettings.read($0, beside: taken) }
         return source.listeners.isEmpty ? nil : source
     }
 
-    private static func readServer(_ field: ConfigurationValue) -> String? {
+    private static func readServerURL(_ field: ConfigurationValue) -> String? {
         guard let url = field.webURL(expecting: "the URL of an API server, such as https://10.0.0.1:6443") else {
             return nil
         }
-        guard url.isSecure, url.target.isEmpty || url.target == "/" else {
+        guard url.isHTTPS, url.target.isEmpty || url.target == "/" else {
             field.fail("must begin with https:// and have no path, since Secrets are fetched from it")
             return nil
         }
@@ -107,7 +109,7 @@ extension KubernetesSource {
         return text
     }
 
-    private static func readAddress(_ field: ConfigurationValue) -> String? {
+    private static func readPublishedAddress(_ field: ConfigurationValue) -> String? {
         let expected = "an IP address or a host name, without a port"
         guard let text = field.text(expecting: expected) else { return nil }
         guard IPAddress(text) != nil || NameSyntax.isDomain(text) else {

@@ -16,7 +16,7 @@ struct MergedFragments {
     private var fragmentsWithDiagnostics = ShardedTable<ParsedFragment>()
     private var fragmentsWithCertificates = ShardedTable<ParsedFragment>()
     /// The errors of fragments that were rejected entirely.
-    private var rejections: [SortableFragmentError] = []
+    private var rejectedFragmentErrors: [SortableFragmentError] = []
     /// Warnings about hosts that get no ACME certificate, keyed by listener index.
     private var tlsWarnings: [Int: FragmentError] = [:]
 
@@ -41,14 +41,14 @@ struct MergedFragments {
             configuration.listeners.append(listener)
         }
         for (index, pool) in staticConfiguration.pools.enumerated() { poolIndices[pool.name] = index }
-        replace([], by: all, among: fragments)
+        replaceFragments([], by: all, among: fragments)
     }
 
     /// Replaces some fragments incrementally, or returns nil if a full merge is needed.
     ///
     /// That happens if listeners change, or while a fragment is rejected, since any change may make room for it.
     /// `fragments` is the full table after the change.
-    consuming func replacing(
+    consuming func replacingFragments(
         _ removed: [ParsedFragment],
         by inserted: [ParsedFragment],
         among fragments: ShardedTable<ParsedFragment>
@@ -56,17 +56,17 @@ struct MergedFragments {
         let changesListeners = (removed + inserted).contains {
             !$0.fragment.dynamicListeners.isEmpty || !$0.content.downstreamProxies.isEmpty
         }
-        guard rejections.isEmpty, !changesListeners else { return nil }
-        replace(Self.sortedByAge(removed), by: Self.sortedByAge(inserted), among: fragments)
-        return rejections.isEmpty ? self : nil
+        guard rejectedFragmentErrors.isEmpty, !changesListeners else { return nil }
+        replaceFragments(Self.sortedByAge(removed), by: Self.sortedByAge(inserted), among: fragments)
+        return rejectedFragmentErrors.isEmpty ? self : nil
     }
 
     private static func sortedByAge(_ fragments: some Sequence<ParsedFragment>) -> [ParsedFragment] {
-        fragments.sorted { $0.fragment.age < $1.fragment.age }
+        fragments.sorted { $0.fragment.ageSortKey < $1.fragment.ageSortKey }
     }
 
     /// Removes the old fragments and adds the new ones; both lists must be sorted oldest first.
-    private mutating func replace(
+    private mutating func replaceFragments(
         _ removed: [ParsedFragment],
         by inserted: [ParsedFragment],
         among fragments: ShardedTable<ParsedFragment>
@@ -81,7 +81,7 @@ struct MergedFragments {
             if !new.content.diagnostics.isEmpty { fragmentsWithDiagnostics[new.fragment.origin] = new }
             if new.hasCertificates { fragmentsWithCertificates[new.fragment.origin] = new }
             if let reason = rejectionReason(of: new, poolCount: configuration.pools.count - freed.count) {
-                rejections.append(
+                rejectedFragmentErrors.append(
                     SortableFragmentError(
                         FragmentError(origin: new.fragment.origin, path: "", message: reason),
                         of: new.fragment
@@ -91,19 +91,22 @@ struct MergedFragments {
             }
             for index in Array(routesByListenerIndex.keys) { routesByListenerIndex[index]?.add(new) }
             for pool in new.content.pools {
-                put(pool, at: freed.removeValue(forKey: pool.name) ?? configuration.pools.count)
+                setPool(pool, at: freed.removeValue(forKey: pool.name) ?? configuration.pools.count)
             }
         }
-        closeGaps(at: Array(freed.values), among: fragments)
+        compactPools(at: Array(freed.values), among: fragments)
         let (before, after) = (removed.filter(\.hasCertificates), inserted.filter(\.hasCertificates))
         if !before.elementsEqual(
             after,
-            by: { $0.fragment.age == $1.fragment.age && $0.content.certificates == $1.content.certificates }
+            by: {
+                $0.fragment.ageSortKey == $1.fragment.ageSortKey && $0.content.certificates == $1.content.certificates
+            }
         ) {
-            supplyCertificates()
+            assignCertificatesToListeners()
         }
         let diagnosticsChanged = updateRoutes()
-        if diagnosticsChanged || !rejections.isEmpty || Self.diagnostics(of: removed) != Self.diagnostics(of: inserted)
+        if diagnosticsChanged || !rejectedFragmentErrors.isEmpty
+            || Self.diagnostics(of: removed) != Self.diagnostics(of: inserted)
         {
             collectDiagnostics()
         }
@@ -123,18 +126,18 @@ struct MergedFragments {
 
     // MARK: Pools
 
-    private mutating func put(_ pool: Pool, at index: Int) {
-        configuration.pools.put(pool, at: index)
+    private mutating func setPool(_ pool: Pool, at index: Int) {
+        configuration.pools.setOrAppend(pool, at: index)
         poolIndices[pool.name] = index
     }
 
     /// Moves the last pools to indices that have become free.
-    private mutating func closeGaps(at indices: [Int], among fragments: ShardedTable<ParsedFragment>) {
+    private mutating func compactPools(at indices: [Int], among fragments: ShardedTable<ParsedFragment>) {
         for gap in indices.sorted(by: >) {
             let last = configuration.pools.count - 1
             if gap < last {
                 let pool = configuration.pools[last]
-                put(pool, at: gap)
+                setPool(pool, at: gap)
                 if let owner = pool.origin.flatMap({ fragments[$0] }) {
                     for index in Array(routesByListenerIndex.keys) {
                         routesByListenerIndex[index]?.invalidateRoutes(owner)
@@ -170,7 +173,7 @@ struct MergedFragments {
     }
 
     /// Passes certificates to the listeners; one that several objects reference is stored once with all their hosts.
-    private mutating func supplyCertificates() {
+    private mutating func assignCertificatesToListeners() {
         var (certificates, indices) = ([SuppliedCertificate](), [String: Int]())
         for certificate in Self.sortedByAge(fragmentsWithCertificates).flatMap(\.content.certificates) {
             if let index = indices[certificate.name] {
@@ -198,7 +201,7 @@ struct MergedFragments {
         let ofRoutes = configuration.listeners.flatMap { $0.dynamicRoutes.flatMap(\.rejections) }.filter {
             seen.insert($0.diagnostic).inserted
         }
-        diagnostics = (Self.diagnostics(of: fragmentsWithDiagnostics) + rejections + ofRoutes).sorted {
+        diagnostics = (Self.diagnostics(of: fragmentsWithDiagnostics) + rejectedFragmentErrors + ofRoutes).sorted {
             $0.age < $1.age
         }.map(
             \.diagnostic

@@ -17,7 +17,9 @@ struct RouteBucket {
         /// Orders by rank, then by the object's age, then by position within the object.
         static func < (one: Self, other: Self) -> Bool {
             guard one.rank == other.rank else { return one.rank < other.rank }
-            guard one.parsed === other.parsed else { return one.parsed.fragment.age < other.parsed.fragment.age }
+            guard one.parsed === other.parsed else {
+                return one.parsed.fragment.ageSortKey < other.parsed.fragment.ageSortKey
+            }
             return (one.routeIndex, one.hostIndex) < (other.routeIndex, other.hostIndex)
         }
 
@@ -42,7 +44,7 @@ struct RouteBucket {
 
     mutating func insert(_ entry: Entry) {
         guard !lists.isEmpty else { return lists = [List(entries: [entry])] }
-        invalidateConflicting(of: entry)
+        invalidateConflictingGroups(of: entry)
         let index = listIndex(of: entry)
         lists[index].group = nil
         lists[index].entries.insert(entry, at: lists[index].entries.partitionPoint { entry < $0 })
@@ -58,7 +60,7 @@ struct RouteBucket {
 
     /// Removes an entry, which must be present.
     mutating func remove(_ entry: Entry) {
-        invalidateConflicting(of: entry)
+        invalidateConflictingGroups(of: entry)
         let index = listIndex(of: entry)
         lists[index].entries.remove(at: lists[index].entries.partitionPoint { entry <= $0 })
         if lists[index].entries.isEmpty { lists.remove(at: index) } else { lists[index].group = nil }
@@ -93,7 +95,7 @@ struct RouteBucket {
     private func listIndex(of entry: Entry) -> Int { max(0, lists.partitionPoint { entry < $0.entries[0] } - 1) }
 
     /// Invalidates the groups that contain the entry's host and path, since another fragment may now own them.
-    private mutating func invalidateConflicting(of entry: Entry) {
+    private mutating func invalidateConflictingGroups(of entry: Entry) {
         for index in lists.indices
         where lists[index].group != nil && lists[index].entries.contains(where: { $0.claimHash == entry.claimHash }) {
             lists[index].group = nil

@@ -8,7 +8,7 @@ struct RouteClaim: Hashable {
     var path: Route.Path?
 
     /// Returns one claim per host of a route; see ``ConfigurationFragment/originalPaths``.
-    static func all(of match: Route.Match, writtenPaths: [String: String] = [:]) -> [Self] {
+    static func claims(of match: Route.Match, writtenPaths: [String: String] = [:]) -> [Self] {
         var path = match.path
         if case .regex(let regex) = path, let written = writtenPaths[regex] { path = .prefix(written) }
         return (match.hosts.isEmpty ? [nil] : match.hosts.map(Optional.some)).map { host in
@@ -17,7 +17,7 @@ struct RouteClaim: Hashable {
     }
 
     /// The host and path as shown in error messages.
-    var text: String {
+    var displayText: String {
         let host =
             switch self.host {
             case .exact(let name): name

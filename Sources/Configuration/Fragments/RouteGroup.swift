@@ -45,19 +45,19 @@ package final class RouteGroup: Equatable, Sendable {
 
 extension Listener {
     /// All routes, in matching order.
-    package var routeGroups: [[Route]] { [leadingGroup] + dynamicRoutes.map(\.routes) }
+    package var routeGroups: [[Route]] { [routesBeforeDynamicRoutes] + dynamicRoutes.map(\.routes) }
 
     /// The static routes that precede the ``dynamicRoutes``; all static routes if there are no dynamic ones.
-    package var leadingGroup: [Route] { dynamicRoutes.isEmpty ? routes : leadingRoutes }
+    package var routesBeforeDynamicRoutes: [Route] { dynamicRoutes.isEmpty ? routes : routesWithoutCatchAll }
 
     /// The static routes except for a final catch-all, which goes after the dynamic routes.
-    var leadingRoutes: [Route] { routes.last?.isCatchAll == true ? routes.dropLast() : routes }
+    var routesWithoutCatchAll: [Route] { routes.last?.isCatchAll == true ? routes.dropLast() : routes }
 }
 
 extension Route {
     /// Whether the route's pool is looked up in a map, so that the route may not match.
-    var hasMappedTarget: Bool { if case .named = target { true } else { false } }
+    var selectsPoolFromMap: Bool { if case .named = target { true } else { false } }
 
     /// Whether the route matches every request that reaches it.
-    fileprivate var isCatchAll: Bool { match == Match() && schemeOnlyRedirect == nil && !hasMappedTarget }
+    fileprivate var isCatchAll: Bool { match == Match() && schemeOnlyRedirect == nil && !selectsPoolFromMap }
 }

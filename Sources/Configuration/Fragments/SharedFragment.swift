@@ -28,7 +28,7 @@ extension Configuration {
 /// A rollout must not control the host: it cannot name programs, or files and sockets outside one directory.
 package struct SharedFragment: Sendable {
     /// The prefix of the environment variables that a rollout may read.
-    static let variablePrefix = "APUS_SHARED_"
+    static let environmentVariablePrefix = "APUS_SHARED_"
 
     /// The name of the main file.
     package var name: String
@@ -86,7 +86,7 @@ struct SharedFragmentEnvironment: ConfigurationEnvironment {
     func identity(of path: String) -> String { fragment.localPath(of: path) ?? path }
 
     func variable(_ name: String) -> String? {
-        name.hasPrefix(SharedFragment.variablePrefix) ? host.variable(name) : nil
+        name.hasPrefix(SharedFragment.environmentVariablePrefix) ? host.variable(name) : nil
     }
 }
 

@@ -5,10 +5,10 @@ package struct Container: Sendable, Equatable {
         /// The container's address on this network.
         package var address: String
         /// Whether this node is also attached to the network.
-        package var isShared: Bool
+        package var isSharedWithNode: Bool
 
-        package init(name: String, address: String, isShared: Bool) {
-            (self.name, self.address, self.isShared) = (name, address, isShared)
+        package init(name: String, address: String, isSharedWithNode: Bool) {
+            (self.name, self.address, self.isSharedWithNode) = (name, address, isSharedWithNode)
         }
     }
 
@@ -42,7 +42,7 @@ package struct Container: Sendable, Equatable {
 
 extension Container {
     /// The Docker Compose project and service, if any.
-    var service: (project: String, name: String)? {
+    var composeService: (project: String, name: String)? {
         guard let project = labels["com.docker.compose.project"], let name = labels["com.docker.compose.service"] else {
             return nil
         }
@@ -50,7 +50,7 @@ extension Container {
     }
 
     /// Whether `docker compose run` created the container; it then has its service's labels but serves no traffic.
-    var isOneOff: Bool { labels["com.docker.compose.oneoff"]?.lowercased() == "true" }
+    var isComposeOneOff: Bool { labels["com.docker.compose.oneoff"]?.lowercased() == "true" }
 
     /// The container's display name in error messages.
     var origin: String { "container \(name)" }

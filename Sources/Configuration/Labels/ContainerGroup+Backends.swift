@@ -34,7 +34,7 @@ extension ContainerGroup {
             let beginning = "apus.backend."
             for (label, value) in container.labels.sorted(by: { $0.key < $1.key }) where label.hasPrefix(beginning) {
                 let key = String(label.dropFirst(beginning.count))
-                if BackendListEntry.keys.contains(key), !AllowedKeys.backendLabels.contains(key) {
+                if BackendListEntry.keys.contains(key), !AllowedConfigurationKeys.backendLabels.contains(key) {
                     report(container, label, "is ignored, because a backend has its container's address; remove it")
                 } else {
                     backend.set([key], .text(value), by: label)
@@ -51,7 +51,7 @@ extension ContainerGroup {
     ) -> String? {
         let places = container.networks.map(\.name).joined(separator: ", ")
         guard let label = Self.networkLabels.first(where: { container.labels[$0] != nil }) else {
-            let shared = container.networks.first(where: \.isShared)
+            let shared = container.networks.first(where: \.isSharedWithNode)
             if shared == nil {
                 let networks = places.isEmpty ? "no network" : "networks that this node is not in (\(places))"
                 report(container, "", "is in \(networks); attach the container and Apus to the same network")
@@ -60,7 +60,7 @@ extension ContainerGroup {
         }
         // Compose prefixes network names with the project name.
         let name = container.labels[label] ?? ""
-        let names = [name, "\(container.service?.project ?? "")_\(name)"]
+        let names = [name, "\(container.composeService?.project ?? "")_\(name)"]
         let named = names.lazy.compactMap { name in container.networks.first { $0.name == name } }.first
         if named == nil { report(container, label, "names no network of the container; its networks are \(places)") }
         return named?.address

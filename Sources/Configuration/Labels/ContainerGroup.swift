@@ -4,34 +4,34 @@ struct ContainerGroup {
     let containers: [Container]
 
     /// The container whose labels apply; labels may differ during a redeployment.
-    var newest: Container { containers[containers.count - 1] }
+    var newestContainer: Container { containers[containers.count - 1] }
 
     /// The name used in messages: `service web of shop` or `container blog`.
     var origin: String {
-        guard let service = containers[0].service else { return containers[0].origin }
+        guard let service = containers[0].composeService else { return containers[0].origin }
         return "service \(service.name) of \(service.project)"
     }
 
     /// The name of the group's default pool.
     var defaultPoolName: String {
-        guard let service = containers[0].service else { return "container" }
+        guard let service = containers[0].composeService else { return "container" }
         let name = NameSyntax.sanitizedName(service.name, length: 32)
-        return NameSyntax.isName(name) ? name : "service"
+        return NameSyntax.isValidName(name) ? name : "service"
     }
 
     /// Groups the enabled containers by Compose service, then merges groups with identical routes.
     static func groups(of containers: [Container]) -> [Self] {
         let labelled = containers.filter(\.isEnabled).sorted { ($0.creationTime, $0.name) < ($1.creationTime, $1.name) }
-        let services = joined(labelled.map { [$0] }) { group in
-            group[0].service.map { "\($0.project)/\($0.name)" }
+        let services = mergingGroups(labelled.map { [$0] }) { group in
+            group[0].composeService.map { "\($0.project)/\($0.name)" }
         }
-        return joined(services) { $0[$0.count - 1].routingFingerprint }.map { group in
+        return mergingGroups(services) { $0[$0.count - 1].routingFingerprint }.map { group in
             Self(containers: group.sorted { ($0.creationTime, $0.name) < ($1.creationTime, $1.name) })
         }
     }
 
     /// Merges groups with the same key at the position of the first; groups without a key stay separate.
-    private static func joined(_ groups: [[Container]], by key: ([Container]) -> String?) -> [[Container]] {
+    private static func mergingGroups(_ groups: [[Container]], by key: ([Container]) -> String?) -> [[Container]] {
         var all: [[Container]] = []
         var indexByKey: [String: Int] = [:]
         for group in groups {
@@ -80,7 +80,7 @@ extension Container {
 
     /// Whether the labels ask for the container to be served.
     fileprivate var isEnabled: Bool {
-        guard !isOneOff, !isDisabled("apus.enable") else { return false }
+        guard !isComposeOneOff, !isDisabled("apus.enable") else { return false }
         if hasApusLabels { return true }
         let names = labels.keys.map { $0.lowercased() }
         return !isDisabled("traefik.enable")

@@ -2,7 +2,7 @@
 
 extension LabelConfiguration {
     /// Keys whose values are lists; none of their elements has a comma.
-    private static let listKeys: Set<String> = [
+    private static let listValuedKeys: Set<String> = [
         "host", "methods", "client", "not", "except", "remove", "origins", "headers", "expose_headers", "copy_headers",
         "send_headers", "audience", "encodings", "types", "on", "expected_statuses", "statuses", "intercept_errors",
         "upgrades",
@@ -20,10 +20,10 @@ extension LabelConfiguration {
                 omittingEmptySubsequences: false
             ).dropFirst().map(String.init)
             switch (label.hasPrefix("apus.") ? words[0] : "", words.count) {
-            case ("route", 2...): set(words[1...], of: "", to: value, by: label)
-            case ("routes", 3...): set(words[2...], of: words[1], to: value, by: label)
-            case ("pool", 2...): setPool(words[1...], of: "", to: value, by: label)
-            case ("pools", 3...): setPool(words[2...], of: words[1], to: value, by: label)
+            case ("route", 2...): setRouteOption(words[1...], of: "", to: value, by: label)
+            case ("routes", 3...): setRouteOption(words[2...], of: words[1], to: value, by: label)
+            case ("pool", 2...): setPoolOption(words[1...], of: "", to: value, by: label)
+            case ("pools", 3...): setPoolOption(words[2...], of: words[1], to: value, by: label)
             // The backend, network and listener labels are parsed separately.
             case ("backend", 2), ("network", 1), ("listener", 1): break
             case _ where label.lowercased() == "apus.enable": break
@@ -56,17 +56,27 @@ extension LabelConfiguration {
         }
     }
 
-    private mutating func set(_ words: ArraySlice<String>, of route: String, to value: String, by label: String) {
+    private mutating func setRouteOption(
+        _ words: ArraySlice<String>,
+        of route: String,
+        to value: String,
+        by label: String
+    ) {
         if !routes.contains(where: { $0.name == route }) { routes.append(LabelRoute(name: route)) }
         guard let index = routes.firstIndex(where: { $0.name == route }) else { return }
-        let path = Self.path(words)
+        let path = Self.settingPath(words)
         routes[index].keys.set(path, Self.setting(value, at: path), by: label)
     }
 
-    private mutating func setPool(_ words: ArraySlice<String>, of name: String, to value: String, by label: String) {
+    private mutating func setPoolOption(
+        _ words: ArraySlice<String>,
+        of name: String,
+        to value: String,
+        by label: String
+    ) {
         let index = poolIndex(name)
         guard Array(words) == ["port"] else {
-            let path = Self.path(words)
+            let path = Self.settingPath(words)
             pools[index].keys.set(path, Self.setting(value, at: path), by: label)
             return
         }
@@ -81,7 +91,7 @@ extension LabelConfiguration {
         }
     }
 
-    private static func path(_ words: ArraySlice<String>) -> [String] {
+    private static func settingPath(_ words: ArraySlice<String>) -> [String] {
         guard let index = words.firstIndex(where: namedMappingKeys.contains), index + 1 < words.endIndex else {
             return Array(words)
         }
@@ -89,7 +99,7 @@ extension LabelConfiguration {
     }
 
     private static func setting(_ value: String, at path: [String]) -> Setting {
-        guard let key = path.last, listKeys.contains(key), value.contains(",") else { return .text(value) }
+        guard let key = path.last, listValuedKeys.contains(key), value.contains(",") else { return .text(value) }
         return .list(value.commaSeparatedValues.map { .text($0) })
     }
 }

@@ -1,6 +1,6 @@
 extension LabelConfiguration {
     /// Blocks all routes if the Apus labels drop a restriction of the Traefik labels that they replace.
-    mutating func requireRestrictions(of traefik: LabelConfiguration) {
+    mutating func blockRoutesIfMissingRestrictions(of traefik: LabelConfiguration) {
         let problem = "replaces the container's Traefik labels"
         if let route = routes.first(where: { $0.keys.settings["match"] == nil }),
             !traefik.routes.isEmpty,

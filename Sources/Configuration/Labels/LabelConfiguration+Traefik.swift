@@ -65,7 +65,7 @@ extension LabelConfiguration {
     // MARK: Services
 
     /// Maps Traefik service options to pool keys.
-    private static let poolKeys = [
+    private static let poolKeysByTraefikOption = [
         "healthcheck.path": "health_check.path", "healthcheck.interval": "health_check.interval",
         "healthcheck.timeout": "health_check.timeout", "healthcheck.port": "health_check.port",
         "healthcheck.hostname": "health_check.host", "healthcheck.method": "health_check.method",
@@ -74,12 +74,12 @@ extension LabelConfiguration {
         "sticky.cookie.path": "sticky.cookie.path", "sticky.cookie.domain": "sticky.cookie.domain",
     ]
     /// Options that match Apus's default behavior.
-    private static let poolDefaults: Set<String> = ["passhostheader", "sticky.cookie.httponly"]
+    private static let redundantServiceOptions: Set<String> = ["passhostheader", "sticky.cookie.httponly"]
 
     private mutating func readService(_ pool: String, _ options: [TraefikLabels.Option]) {
         let index = self.poolIndex(pool)
         for option in options {
-            let key = option.kind == "loadbalancer" ? option.subkey : ""
+            let key = option.firstKeyComponent == "loadbalancer" ? option.subkey : ""
             switch key {
             case "server.port": setPort(option.value, of: index, by: option.label)
             case "server.scheme" where option.value.lowercased() == "http": break
@@ -92,14 +92,14 @@ extension LabelConfiguration {
                 if option.isTrue, pools[index].keys.settings["sticky"] == nil {
                     pools[index].keys.set(["sticky", "cookie"], .mapping(Settings()), by: option.label)
                 }
-            case _ where Self.poolDefaults.contains(key) && option.isTrue: break
+            case _ where Self.redundantServiceOptions.contains(key) && option.isTrue: break
             default:
-                guard let path = Self.poolKeys[key] else {
+                guard let path = Self.poolKeysByTraefikOption[key] else {
                     reportIgnored(option.label, "is not supported; remove it, or use an Apus label")
                     continue
                 }
                 let isDuration = ["healthcheck.interval", "healthcheck.timeout"].contains(key)
-                guard let value = literal(isDuration ? option.duration : option.value, of: option.label) else {
+                guard let value = literalSetting(isDuration ? option.duration : option.value, of: option.label) else {
                     continue
                 }
                 pools[index].keys.set(path.split(separator: ".").map(String.init), value, by: option.label)

@@ -13,7 +13,7 @@ struct LabelConfiguration {
     }
 
     /// Returns a Traefik label's value as a literal; reports an error and returns nil if it contains an Apus variable.
-    mutating func literal(_ text: String, of label: String) -> Setting? {
+    mutating func literalSetting(_ text: String, of label: String) -> Setting? {
         guard Template(text).hasVariables else { return .text(text) }
         reportIgnored(label, "contains ${}, which Apus would expand as a request variable; use an Apus label")
         return nil
@@ -45,7 +45,7 @@ struct LabelRoute {
     var traefikPathPrefix: String?
 
     /// Keys that can be dropped without weakening access control.
-    private static let harmlessKeys = Set(Route.actionKeys + ResponseSettings.keys + ["cors", "request_id"])
+    private static let safelyDroppableKeys = Set(Route.actionKeys + ResponseSettings.keys + ["cors", "request_id"])
         .subtracting(accessControlKeys)
     private static let accessControlKeys = [
         "basic_auth", "forward_auth", "jwt", "openid", "ban", "rate_limit", "client_limit",
@@ -63,7 +63,7 @@ struct LabelRoute {
         for path in paths {
             switch path.first {
             case "match": hasInvalidMatch = true
-            case let key?: if !Self.harmlessKeys.contains(key) { isBlocked = true }
+            case let key?: if !Self.safelyDroppableKeys.contains(key) { isBlocked = true }
             case nil: isBlocked = true
             }
         }

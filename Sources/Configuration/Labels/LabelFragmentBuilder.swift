@@ -29,7 +29,7 @@ struct LabelFragmentBuilder {
         reader: LabelReader
     ) {
         (self.group, self.containers, self.reader) = (group, containers, reader)
-        let labels = group.newest.labels
+        let labels = group.newestContainer.labels
         if labels.count > Self.maxLabels {
             site = LabelConfiguration()
             site.reportIgnored("", "has more than \(Self.maxLabels) labels, so all are ignored; remove some")
@@ -38,12 +38,12 @@ struct LabelFragmentBuilder {
             // The container's own middlewares win, since names such as `auth` are common.
             let all = own.middlewares.merging(middlewares) { own, _ in own }
             let traefik = LabelConfiguration(traefik: own, middlewares: all, listeners: reader.listeners)
-            site = group.newest.hasApusLabels ? LabelConfiguration(apus: labels) : traefik
-            if group.newest.hasApusLabels, !group.newest.isDisabled("traefik.enable") {
-                site.requireRestrictions(of: traefik)
+            site = group.newestContainer.hasApusLabels ? LabelConfiguration(apus: labels) : traefik
+            if group.newestContainer.hasApusLabels, !group.newestContainer.isDisabled("traefik.enable") {
+                site.blockRoutesIfMissingRestrictions(of: traefik)
             }
         }
-        if let label = group.newest.invalidEnableLabel {
+        if let label = group.newestContainer.invalidEnableLabel {
             site.reportIgnored(label, "must be true or false; until then its routes respond 503")
             site.blockAllRoutes()
         }
@@ -67,18 +67,21 @@ struct LabelFragmentBuilder {
     mutating func build() -> ConfigurationFragment? {
         assignPoolNames()
         let pools = readPools()
-        site.routes = site.routes.map { validated($0, pools) }
+        site.routes = site.routes.map { validatedRoute($0, pools) }
         // A dropped route's requests would fall through to an unrestricted route of the same containers.
         if site.routes.contains(where: { $0.hasInvalidMatch && ($0.restrictsAccess || $0.deniesRequests) }) {
             site.blockAllRoutes()
         }
         isFullyServed =
             isFullyServed && !site.routes.isEmpty && site.routes.allSatisfy { !$0.hasInvalidMatch && !$0.isBlocked }
-        for diagnostic in site.diagnostics { reportIgnored(diagnostic.label, of: group.newest, diagnostic.message) }
-        return fragment(of: site.routes.filter { !$0.hasInvalidMatch }, pools)
+        for diagnostic in site.diagnostics {
+            reportIgnored(diagnostic.label, of: group.newestContainer, diagnostic.message)
+        }
+        return makeFragment(of: site.routes.filter { !$0.hasInvalidMatch }, pools)
     }
 
-    private mutating func fragment(of routes: [LabelRoute], _ pools: [String: LabelSettings]) -> ConfigurationFragment?
+    private mutating func makeFragment(of routes: [LabelRoute], _ pools: [String: LabelSettings])
+        -> ConfigurationFragment?
     {
         var lists: [(listener: String, routes: [Setting])] = []
         var used: Set<String> = []
@@ -95,7 +98,7 @@ struct LabelFragmentBuilder {
                     let names = reader.listeners.joined(separator: ", ")
                     reportIgnored(
                         "apus.listener",
-                        of: group.newest,
+                        of: group.newestContainer,
                         "must be a listener that accepts container routes (\(names)), got \(DiagnosticText.quoted(listener))"
                     )
                     continue
@@ -160,7 +163,7 @@ struct LabelFragmentBuilder {
                 if let label = pool.keys.firstLabel {
                     reportIgnored(
                         label,
-                        of: group.newest,
+                        of: group.newestContainer,
                         "configures an unused pool; use the pool in a route, or remove this label"
                     )
                 }
@@ -170,7 +173,7 @@ struct LabelFragmentBuilder {
                 let owner = DiagnosticText.quoted(pool.backendServiceName ?? "")
                 reportIgnored(
                     pool.portLabel,
-                    of: group.newest,
+                    of: group.newestContainer,
                     "no container or Compose service is named \(owner); correct the name"
                 )
                 isFullyServed = false
@@ -179,7 +182,7 @@ struct LabelFragmentBuilder {
             var reports: [(container: Container, label: String, message: String)] = []
             // A container referenced by another one declares its own port.
             let declaredPort = pool.backendServiceName.flatMap { _ in
-                owners.newest.labels["apus.pool.port"].flatMap(Quantity.integer)
+                owners.newestContainer.labels["apus.pool.port"].flatMap(Quantity.integer)
             }
             var backends = owners.backends(port: pool.port ?? declaredPort, portLabel: portLabel(of: pool)) {
                 reports.append(($0, $1, $2))
@@ -203,7 +206,7 @@ struct LabelFragmentBuilder {
     private mutating func readBackend(_ backend: LabelSettings) -> LabelSettings? {
         var backend = backend
         let missing = dropInvalidLabels(&backend, at: "pools.backends") { _ = BackendListEntry.read($0) }
-        return isUsable(missing, among: BackendListEntry.keys) ? backend : nil
+        return remainsUsableAfterDropping(missing, among: BackendListEntry.keys) ? backend : nil
     }
 
     private mutating func read(_ keys: LabelSettings, _ backends: [LabelSettings], named name: String) -> LabelSettings?
@@ -213,11 +216,11 @@ struct LabelFragmentBuilder {
         let missing = dropInvalidLabels(&keys, at: "pools") {
             _ = Pool.read(NamedConfigurationValue(name: name, keyLocation: $0.location, field: $0))
         }
-        return isUsable(missing, among: Pool.keys) ? keys : nil
+        return remainsUsableAfterDropping(missing, among: Pool.keys) ? keys : nil
     }
 
     /// Handles dropped keys, and returns false if the remaining settings are unusable.
-    private mutating func isUsable(_ missing: [[String]], among keys: [String]) -> Bool {
+    private mutating func remainsUsableAfterDropping(_ missing: [[String]], among keys: [String]) -> Bool {
         // A dropped key that belongs to another section might have been an access restriction, so fail closed.
         if missing.contains(where: { $0.first.map { !keys.contains($0) } ?? false }) { site.blockAllRoutes() }
         guard missing.contains([]) else { return true }
@@ -230,30 +233,30 @@ struct LabelFragmentBuilder {
         if !pool.portLabel.isEmpty { return pool.portLabel }
         if pool.backendServiceName != nil { return "apus.pool.port" }
         let name = pool.name.isEmpty ? group.defaultPoolName : pool.name
-        if !group.newest.hasApusLabels { return "traefik.http.services.\(name).loadbalancer.server.port" }
+        if !group.newestContainer.hasApusLabels { return "traefik.http.services.\(name).loadbalancer.server.port" }
         return pool.name.isEmpty ? "apus.pool.port" : "apus.pools.\(pool.name).port"
     }
 
     /// Finds containers by Compose service name, preferring the same project, or else by container name.
     private func containerGroup(named name: String) -> ContainerGroup? {
-        let services = containers.filter { $0.service?.name == name && !$0.isOneOff }
-        let project = group.newest.service?.project
-        let near = services.filter { $0.service?.project == project }
+        let services = containers.filter { $0.composeService?.name == name && !$0.isComposeOneOff }
+        let project = group.newestContainer.composeService?.project
+        let near = services.filter { $0.composeService?.project == project }
         let all = [near, services, containers.filter { $0.name == name }].first { !$0.isEmpty } ?? []
         // Services of different projects are unrelated, so the name is ambiguous.
-        guard !all.isEmpty, Set(all.map { $0.service?.project }).count == 1 else { return nil }
+        guard !all.isEmpty, Set(all.map { $0.composeService?.project }).count == 1 else { return nil }
         return ContainerGroup(containers: all)
     }
 
     // MARK: Checks
 
-    private mutating func validated(_ route: LabelRoute, _ pools: [String: LabelSettings]) -> LabelRoute {
+    private mutating func validatedRoute(_ route: LabelRoute, _ pools: [String: LabelSettings]) -> LabelRoute {
         var route = route
         // An unavailable mirror pool must not disable the route.
         if let copies = route.keys.settings["mirror.pool"]?.text, pools[copies] == nil {
             route.keys.replace(["mirror"], nil)
         }
-        let names = PoolNames(
+        let names = PoolNameResolver(
             forFragment: site.pools.map { poolName(of: $0.name) },
             first: FragmentContent.firstPoolIndex
         )
@@ -300,7 +303,7 @@ struct LabelFragmentBuilder {
                 // Do not report a key that is missing only because a label was dropped.
                 guard label != nil || missing.isEmpty else { continue }
                 let place = label == nil && !error.path.isEmpty ? "\(error.path): " : ""
-                reportIgnored(label ?? "", of: group.newest, place + error.message)
+                reportIgnored(label ?? "", of: group.newestContainer, place + error.message)
             }
             guard !labels.contains("") else { break }
             for label in labels.sorted() { missing += keys.removeAll(of: label) }

@@ -2,15 +2,15 @@ extension [LabelRoute] {
     /// Appends the routes of a lower-priority router.
     mutating func appendLowerPriority(_ more: Self) {
         let former = self
-        self += more.flatMap(\.byListener).compactMap { route in
-            former.reduce(Optional(route)) { rest, first in rest.flatMap { first.remainder(of: $0) } }
+        self += more.flatMap(\.splitByListener).compactMap { route in
+            former.reduce(Optional(route)) { rest, first in rest.flatMap { first.unshadowedPart(of: $0) } }
         }
     }
 }
 
 extension LabelRoute {
     /// One copy of the route per listener.
-    fileprivate var byListener: [Self] {
+    fileprivate var splitByListener: [Self] {
         listeners.map { listener in
             var route = self
             route.listeners = [listener]
@@ -21,7 +21,7 @@ extension LabelRoute {
     /// Returns the part of a lower-priority route that this one does not shadow; nil if nothing remains.
     ///
     /// Listeners try longer paths first, so the other route could otherwise bypass this route's access control.
-    fileprivate func remainder(of other: Self) -> Self? {
+    fileprivate func unshadowedPart(of other: Self) -> Self? {
         let own = keys.settings["match"]?.settings ?? Settings()
         let others = other.keys.settings["match"]?.settings ?? Settings()
         guard restrictsAccess || keys.settings["respond"] != nil, !hasInvalidMatch,

@@ -1,6 +1,6 @@
 extension TraefikChain {
     /// Blocks the route and reports an access control option that cannot be applied.
-    mutating func reject(_ option: Option, _ site: inout LabelConfiguration, _ remedy: String) {
+    mutating func blockRoute(_ option: Option, _ site: inout LabelConfiguration, _ remedy: String) {
         route.isBlocked = true
         site.reportIgnored(option.label, "cannot be applied, so its route responds 503; \(remedy)")
     }
@@ -12,7 +12,7 @@ extension TraefikChain {
                 for user in option.value.commaSeparatedValues {
                     let parts = user.split(separator: ":", maxSplits: 1).map(String.init)
                     guard parts.count == 2 else {
-                        reject(option, &site, "write NAME:HASH for each user, with $$ for each $ in a compose file")
+                        blockRoute(option, &site, "write NAME:HASH for each user, with $$ for each $ in a compose file")
                         continue
                     }
                     route.keys.set(["basic_auth", "users", parts[0]], .text(parts[1]), by: option.label)
@@ -24,8 +24,8 @@ extension TraefikChain {
                     route.keys.append("authorization", to: ["request_headers", "remove"], by: option.label)
                 }
             case "usersfile":
-                reject(option, &site, "labels cannot name files; use a users label, or basic_auth on the listener")
-            default: reject(option, &site, "remove it")
+                blockRoute(option, &site, "labels cannot name files; use a users label, or basic_auth on the listener")
+            default: blockRoute(option, &site, "remove it")
             }
         }
     }
@@ -36,7 +36,7 @@ extension TraefikChain {
             case "address":
                 guard let match = option.value.wholeMatch(of: #/http:\/\/([A-Za-z0-9._\-]+)(?::([0-9]+))?(\/.*)?/#)
                 else {
-                    reject(option, &site, "name a container, such as http://authelia:9091/api/authz/forward-auth")
+                    blockRoute(option, &site, "name a container, such as http://authelia:9091/api/authz/forward-auth")
                     continue
                 }
                 let (host, port) = (String(match.output.1), match.output.2.map(String.init) ?? "80")
@@ -46,11 +46,11 @@ extension TraefikChain {
                 route.keys.set(["forward_auth", "pool"], .text(site.pools[index].name), by: option.label)
                 let path = match.output.3.map(String.init) ?? "/"
                 route.keys.set(["forward_auth", "path"], .text(path), by: option.label)
-            case "authresponseheaders": setList(["forward_auth", "copy_headers"], option)
-            case "authrequestheaders": setList(["forward_auth", "send_headers"], option)
+            case "authresponseheaders": setCommaSeparatedList(["forward_auth", "copy_headers"], option)
+            case "authrequestheaders": setCommaSeparatedList(["forward_auth", "send_headers"], option)
             // Trusted proxies are configured on the listener.
             case "trustforwardheader": break
-            default: reject(option, &site, "remove it")
+            default: blockRoute(option, &site, "remove it")
             }
         }
     }
@@ -63,7 +63,7 @@ extension TraefikChain {
             if option.subkey == "sourcerange", allowedClients == nil, match.client == nil, !networks.isEmpty {
                 allowedClients = (networks, option.label)
             } else {
-                reject(option, &site, "name all networks in one sourcerange")
+                blockRoute(option, &site, "name all networks in one sourcerange")
             }
         }
     }
@@ -85,7 +85,7 @@ extension TraefikChain {
         }
     }
 
-    mutating func setList(_ path: [String], _ option: Option) {
+    mutating func setCommaSeparatedList(_ path: [String], _ option: Option) {
         route.keys.set(path, .list(option.value.commaSeparatedValues.map { .text($0) }), by: option.label)
     }
 }

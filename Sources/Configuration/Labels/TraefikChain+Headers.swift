@@ -1,13 +1,13 @@
 extension TraefikChain {
     /// Options that set a response header to the label's value.
-    private static let valueHeaders = [
+    private static let headerNamesByOption = [
         "customframeoptionsvalue": "X-Frame-Options", "custombrowserxssvalue": "X-XSS-Protection",
         "contentsecuritypolicy": "Content-Security-Policy",
         "contentsecuritypolicyreportonly": "Content-Security-Policy-Report-Only", "referrerpolicy": "Referrer-Policy",
         "permissionspolicy": "Permissions-Policy",
     ]
     /// Boolean options that set a fixed response header.
-    private static let flagHeaders = [
+    private static let headersByBooleanOption = [
         "framedeny": (name: "X-Frame-Options", value: "DENY"),
         "contenttypenosniff": (name: "X-Content-Type-Options", value: "nosniff"),
         "browserxssfilter": (name: "X-XSS-Protection", value: "1; mode=block"),
@@ -26,16 +26,16 @@ extension TraefikChain {
     mutating func applyHeaders(_ options: [Option], _ site: inout LabelConfiguration) {
         for option in options {
             let key = option.subkey
-            if let name = Self.valueHeaders[key] {
-                set(name, to: option.value, in: "response_headers", option, &site)
-            } else if let header = Self.flagHeaders[key] {
-                if option.isTrue { set(header.name, to: header.value, in: "response_headers", option, &site) }
+            if let name = Self.headerNamesByOption[key] {
+                setHeader(name, to: option.value, in: "response_headers", option, &site)
+            } else if let header = Self.headersByBooleanOption[key] {
+                if option.isTrue { setHeader(header.name, to: header.value, in: "response_headers", option, &site) }
             } else if let list = Self.corsKeys[key] {
-                setList(["cors", list], option)
+                setCommaSeparatedList(["cors", list], option)
             } else if let name = key.suffix(after: "customrequestheaders.") {
-                set(name, to: option.value, in: "request_headers", option, &site)
+                setHeader(name, to: option.value, in: "request_headers", option, &site)
             } else if let name = key.suffix(after: "customresponseheaders.") {
-                set(name, to: option.value, in: "response_headers", option, &site)
+                setHeader(name, to: option.value, in: "response_headers", option, &site)
             } else {
                 applyOtherHeaderOption(key, option, options, &site)
             }
@@ -57,7 +57,7 @@ extension TraefikChain {
             let ending =
                 (has("stsincludesubdomains") ? "; includeSubDomains" : "") + (has("stspreload") ? "; preload" : "")
             let value = "max-age=\(option.value)\(ending)"
-            set("Strict-Transport-Security", to: value, in: "response_headers", option, &site)
+            setHeader("Strict-Transport-Security", to: value, in: "response_headers", option, &site)
         case "sslredirect":
             if option.isTrue { prependRoute { $0.set(["redirect", "scheme"], "https", by: option.label) } }
         case "allowedhosts":
@@ -69,7 +69,7 @@ extension TraefikChain {
     }
 
     /// Sets a header, or removes it if the value is empty.
-    private mutating func set(
+    private mutating func setHeader(
         _ name: String,
         to value: String,
         in changes: String,
@@ -82,7 +82,7 @@ extension TraefikChain {
         }
         // The Host header is set with `rewrite.host`.
         let path = changes == "request_headers" && name == "host" ? ["rewrite", "host"] : [changes, "set", name]
-        if let value = site.literal(value, of: option.label) { route.keys.set(path, value, by: option.label) }
+        if let value = site.literalSetting(value, of: option.label) { route.keys.set(path, value, by: option.label) }
     }
 }
 

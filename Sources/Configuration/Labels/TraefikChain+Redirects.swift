@@ -1,6 +1,6 @@
 extension TraefikChain {
     /// A redirect status that preserves the request method, as in Traefik.
-    private static func status(_ options: [Option]) -> Setting {
+    private static func redirectStatus(_ options: [Option]) -> Setting {
         options.contains { $0.subkey == "permanent" && $0.isTrue } ? "308" : "307"
     }
 
@@ -9,7 +9,7 @@ extension TraefikChain {
             for option in options where ["scheme", "port"].contains(option.subkey) {
                 keys.set(["redirect", option.subkey], .text(option.value), by: option.label)
             }
-            keys.set(["redirect", "status"], Self.status(options), by: options[0].label)
+            keys.set(["redirect", "status"], Self.redirectStatus(options), by: options[0].label)
         }
     }
 
@@ -40,7 +40,7 @@ extension TraefikChain {
             if !change.path.isEmpty {
                 keys.set(["redirect", "path"], .text(change.path + "${path}"), by: replacement.label)
             }
-            keys.set(["redirect", "status"], Self.status(options), by: regex.label)
+            keys.set(["redirect", "status"], Self.redirectStatus(options), by: regex.label)
         }
     }
 }

@@ -60,8 +60,8 @@ struct TraefikChain {
                 )
                 continue
             }
-            for kind in Set(options.map { String($0.kind) }).sorted() {
-                let own = options.filter { $0.kind == kind }
+            for kind in Set(options.map { String($0.firstKeyComponent) }).sorted() {
+                let own = options.filter { $0.firstKeyComponent == kind }
                 if kind == "chain" {
                     for option in own { apply(option.value, by: option.label, all, &site) }
                 } else {
@@ -75,7 +75,7 @@ struct TraefikChain {
         if ["basicauth", "forwardauth"].contains(kind), let option = options.first {
             // Traefik can chain authentication middlewares, but an Apus route supports only one method.
             guard authenticationLabel == nil || authenticationLabel == option.label else {
-                return reject(option, &site, "use one authentication middleware per router")
+                return blockRoute(option, &site, "use one authentication middleware per router")
             }
             authenticationLabel = option.label
         }
@@ -98,7 +98,7 @@ struct TraefikChain {
             }
         case "addprefix":
             for option in options where option.subkey == "prefix" {
-                guard let prefix = site.literal(option.value, of: option.label)?.text else { continue }
+                guard let prefix = site.literalSetting(option.value, of: option.label)?.text else { continue }
                 let path = MatchBuilder.withoutTrailingSlash(prefix) + "${path}"
                 route.keys.set(["rewrite", "path"], .text(path), by: option.label)
             }
@@ -119,32 +119,32 @@ struct TraefikChain {
             listeners: self.route.listeners,
             hasInvalidMatch: self.route.hasInvalidMatch
         )
-        set(match ?? self.match, of: &route)
+        setMatch(match ?? self.match, of: &route)
         change(&route.keys)
         precedingRoutes.append(route)
     }
 
-    private func set(_ match: Match, of route: inout LabelRoute) {
+    private func setMatch(_ match: Match, of route: inout LabelRoute) {
         let settings = match.settings(replacesPrefix: false)
         if !settings.isEmpty { route.keys.set(["match"], .mapping(settings), by: ruleLabel) }
     }
 
     func routes(_ site: inout LabelConfiguration) -> [LabelRoute] {
-        var routes = routesByPath(&site)
+        var routes = routesWithStrippedPrefixes(&site)
         guard let allowedClients else { return routes }
         for index in routes.indices where !routes[index].isRedirect {
             let networks = allowedClients.networks.map { Setting.text($0) }
             routes[index].keys.set(["match", "client"], .list(networks), by: allowedClients.label)
         }
         var rejection = LabelRoute(name: route.name, listeners: route.listeners, hasInvalidMatch: route.hasInvalidMatch)
-        set(match, of: &rejection)
+        setMatch(match, of: &rejection)
         rejection.keys.set(["respond", "status"], "403", by: allowedClients.label)
         return routes + [rejection]
     }
 
     // MARK: Paths
 
-    private func routesByPath(_ site: inout LabelConfiguration) -> [LabelRoute] {
+    private func routesWithStrippedPrefixes(_ site: inout LabelConfiguration) -> [LabelRoute] {
         var routes = precedingRoutes
         for (prefix, label) in strippedPrefixes where prefix != "/" {
             guard let path = Match.Path.intersection(match.path, .prefix(prefix)) else { continue }
@@ -161,12 +161,12 @@ struct TraefikChain {
                 continue
             }
             let rest = String(written.path.dropFirst(prefix.count))
-            guard let new = site.literal(rest.isEmpty ? "/" : rest, of: label) else { continue }
+            guard let new = site.literalSetting(rest.isEmpty ? "/" : rest, of: label) else { continue }
             var match = match
             match.path = path
-            set(match, of: &stripped)
+            setMatch(match, of: &stripped)
             stripped.keys.set(["rewrite", written.key], new, by: label)
-            if let prefix = site.literal(prefix, of: label) {
+            if let prefix = site.literalSetting(prefix, of: label) {
                 stripped.keys.set(["request_headers", "set", "X-Forwarded-Prefix"], prefix, by: label)
             }
             routes.append(stripped)
@@ -174,7 +174,7 @@ struct TraefikChain {
             if path == self.match.path { return routes }
         }
         var last = route
-        set(match, of: &last)
+        setMatch(match, of: &last)
         return routes + [last]
     }
 }

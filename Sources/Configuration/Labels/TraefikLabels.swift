@@ -8,8 +8,8 @@ struct TraefikLabels {
         var value: String
 
         /// The first dot-separated component of the option's key, such as `tls`.
-        var kind: Substring { key.prefix { $0 != "." } }
-        var subkey: String { String(key.dropFirst(kind.count + 1)) }
+        var firstKeyComponent: Substring { key.prefix { $0 != "." } }
+        var subkey: String { String(key.dropFirst(firstKeyComponent.count + 1)) }
         var isTrue: Bool { value.lowercased() == "true" }
         /// The value as a duration; a bare number means seconds.
         var duration: String { Quantity.unsignedInteger(value) == nil ? value : "\(value)s" }

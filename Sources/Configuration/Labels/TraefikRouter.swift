@@ -16,15 +16,15 @@ struct TraefikRouter {
     }
 
     /// Whether the router serves only HTTPS.
-    var isSecure: Bool { options.contains { $0.kind == "tls" && $0.value.lowercased() != "false" } }
+    var isHTTPSOnly: Bool { options.contains { $0.firstKeyComponent == "tls" && $0.value.lowercased() != "false" } }
 
     /// Whether the router serves only plaintext HTTP.
     ///
     /// If any of the container's routers (`others`) sets TLS, those that do not are plaintext.
     func isPlaintext(among others: [Self]) -> Bool {
-        guard !isSecure else { return false }
+        guard !isHTTPSOnly else { return false }
         guard let entryPoints = option("entrypoints")?.value.commaSeparatedValues else {
-            return others.contains(where: \.isSecure)
+            return others.contains(where: \.isHTTPSOnly)
         }
         return entryPoints.allSatisfy { ["web", "http"].contains($0.lowercased()) }
     }
@@ -46,7 +46,7 @@ struct TraefikRouter {
         var expression = ConditionExpression.constant(false)
         let matches: [Match]
         do throws(TraefikRule.ParseError) {
-            expression = try Self.expression(of: rule, named: name)
+            expression = try Self.parseRule(of: rule, named: name)
             matches = try Self.matches(of: expression)
         } catch {
             site.reportIgnored(rule?.label ?? "", error.message)
@@ -78,7 +78,7 @@ struct TraefikRouter {
     private static func stringPrefixMatches(of rule: ConditionExpression, beyond matches: [Match]) -> [(
         Match, prefix: String?
     )] {
-        let conditions = (rule.alternatives() ?? []).joined().compactMap(\.self)
+        let conditions = (rule.disjunctiveNormalForm() ?? []).joined().compactMap(\.self)
         let prefixes = conditions.filter { $0.subject == .path }.flatMap(\.patterns).filter { $0.kind == .prefix }
         var found: [(Match, prefix: String?)] = []
         for var match in matches {
@@ -95,7 +95,7 @@ struct TraefikRouter {
         return found + exact.filter { !known.contains($0) }.map { ($0, nil) }
     }
 
-    private static func expression(of rule: Option?, named name: String) throws(TraefikRule.ParseError)
+    private static func parseRule(of rule: Option?, named name: String) throws(TraefikRule.ParseError)
         -> ConditionExpression
     {
         guard let rule else {
@@ -104,7 +104,7 @@ struct TraefikRouter {
                     "the router \(DiagnosticText.quoted(name)) has no rule; add traefik.http.routers.\(DiagnosticText.sanitized(name)).rule"
             )
         }
-        return try TraefikRule.expression(of: rule.value).resolved(ConditionExpression.ListenerInfo())
+        return try TraefikRule.expression(of: rule.value).simplified(ConditionExpression.ListenerInfo())
     }
 
     private static func matches(of expression: ConditionExpression) throws(TraefikRule.ParseError) -> [Match] {
@@ -117,7 +117,7 @@ struct TraefikRouter {
     }
 
     private func blockIfUnsupported(_ option: Option, _ route: inout LabelRoute, _ site: inout LabelConfiguration) {
-        switch option.kind {
+        switch option.firstKeyComponent {
         case "rule", "entrypoints", "middlewares", "service", "priority", "rulesyntax", "observability": break
         // TLS and certificates are configured on the listener.
         case "tls" where option.subkey != "options" || option.value.lowercased() == "default": break

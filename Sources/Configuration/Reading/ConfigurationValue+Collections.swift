@@ -5,7 +5,7 @@ struct NamedConfigurationValue {
     var field: ConfigurationValue
 
     /// Reports an error at the key.
-    func failAtKey(_ message: String) {
+    func reportErrorAtKey(_ message: String) {
         field.report.add(message, path: field.path, at: keyLocation)
     }
 }
@@ -19,7 +19,7 @@ extension ConfigurationValue {
         return ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,
-            path: DiagnosticText.path(path, key: key),
+            path: DiagnosticText.keyPath(path, key: key),
             report: report,
             schemaPath: schemaPath(of: key)
         )
@@ -29,7 +29,7 @@ extension ConfigurationValue {
     func list(of what: String, limit: Int) -> [ConfigurationValue] {
         switch value {
         case .list(let trees) where !trees.isEmpty:
-            return limited(elements(trees), to: limit)
+            return enforcingEntryLimit(listElements(trees), to: limit)
         case .quoted, .secret, .mapping,
             .plain where !value.isEmpty:
             return [self]
@@ -53,19 +53,19 @@ extension ConfigurationValue {
                 field: ConfigurationValue(
                     value: entry.tree.value,
                     location: entry.tree.location,
-                    path: DiagnosticText.path(path, key: entry.key),
+                    path: DiagnosticText.keyPath(path, key: entry.key),
                     report: report,
                     schemaPath: schemaPath
                 )
             )
         }
-        return limited(fields, to: limit)
+        return enforcingEntryLimit(fields, to: limit)
     }
 
     /// The schema path of a key in this mapping.
     func schemaPath(of key: String) -> String { schemaPath.isEmpty ? key : "\(schemaPath).\(key)" }
 
-    private func elements(_ trees: [ConfigurationTree]) -> [ConfigurationValue] {
+    private func listElements(_ trees: [ConfigurationTree]) -> [ConfigurationValue] {
         trees.enumerated().map { index, tree in
             ConfigurationValue(
                 value: tree.value,
@@ -77,7 +77,7 @@ extension ConfigurationValue {
         }
     }
 
-    private func limited<Element>(_ elements: [Element], to limit: Int) -> [Element] {
+    private func enforcingEntryLimit<Element>(_ elements: [Element], to limit: Int) -> [Element] {
         guard elements.count > limit else { return elements }
         fail("must have at most \(limit) entries, got \(elements.count)")
         return Array(elements.prefix(limit))

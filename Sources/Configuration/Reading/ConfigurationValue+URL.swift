@@ -2,7 +2,7 @@
 struct WebURL {
     /// The URL as written.
     var text: String
-    var isSecure: Bool
+    var isHTTPS: Bool
     /// Scheme, host and, where one is written, port.
     var origin: String
     /// The explicit port, or the scheme's default.
@@ -47,7 +47,7 @@ extension ConfigurationValue {
                 let target = rest.dropFirst(authority.count)
                 return WebURL(
                     text: text,
-                    isSecure: standard == 443,
+                    isHTTPS: standard == 443,
                     origin: origin,
                     port: port,
                     address: address,

@@ -58,7 +58,7 @@ struct ConfigurationValue {
     /// Parses the value as an identifier, such as a pool name; see ``NameSyntax/isValidName(_:)``.
     func name() -> String? {
         guard let name = text(expecting: "a name") else { return nil }
-        guard NameSyntax.isName(name) else {
+        guard NameSyntax.isValidName(name) else {
             failExpecting(NameSyntax.nameRule)
             return nil
         }
@@ -127,7 +127,7 @@ struct ConfigurationValue {
         let lower = text.lowercased()
         if let name = names.first(where: { $0.lowercased() == lower }) { return name }
         if let truth = value.boolValue, names.contains("\(truth)") { return "\(truth)" }
-        let near = value.isEmpty ? nil : report.nearest(to: text, among: names)
+        let near = value.isEmpty ? nil : report.closestName(to: text, among: names)
         failExpecting(
             DiagnosticText.joinedWithOr(names),
             remedy: near.map { "did you mean \(DiagnosticText.quoted($0))?" }

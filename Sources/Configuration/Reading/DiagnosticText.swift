@@ -30,7 +30,7 @@ enum DiagnosticText {
     }
 
     /// Appends a key to a dotted configuration path.
-    static func path(_ path: String, key: String) -> String {
+    static func keyPath(_ path: String, key: String) -> String {
         path.isEmpty ? sanitized(key) : path + "." + sanitized(key)
     }
 

@@ -8,7 +8,7 @@ struct IncludeResolver {
     /// Sections whose entries may span several files.
     private static let mergeableSections: Set<String> = ["listeners", "pools"]
     /// Sections that may also be split between the host's files and the shared fragment.
-    private static let splitSections: Set<String> = ["maps", "certificates"]
+    private static let sectionsMergeableWithRollout: Set<String> = ["maps", "certificates"]
 
     private let report: ValidationReport
     private var environment: any ConfigurationEnvironment
@@ -18,7 +18,7 @@ struct IncludeResolver {
     private var pendingFiles: [PendingFile] = []
     private var totalBytes = 0
     /// Whether every file could be read; otherwise, validation would report spurious missing entries.
-    private var isComplete = true
+    private var allFilesWereRead = true
     private var sections: [ConfigurationTree.Entry] = []
     /// The index of each section in `sections`; `entryLocations` has the location of each mergeable entry.
     private var sectionIndices: [String: Int] = [:]
@@ -37,7 +37,7 @@ struct IncludeResolver {
     }
 
     /// Returns the merged tree; reports an error and returns nil if a file cannot be read.
-    mutating func tree(of bytes: [UInt8], named path: String, sharing shared: SharedFragment? = nil)
+    mutating func mergedTree(of bytes: [UInt8], named path: String, sharing shared: SharedFragment? = nil)
         -> ConfigurationTree?
     {
         includeLocations[environment.identity(of: path)] = SourceLocation(line: 1, column: 1)
@@ -59,7 +59,7 @@ struct IncludeResolver {
             while let next = pendingFiles.popLast() { read(next) }
         }
         root.value = .mapping(sections)
-        return isComplete ? root : nil
+        return allFilesWereRead ? root : nil
     }
 
     private mutating func parseFile(_ bytes: [UInt8], source: Int, path: String) -> ConfigurationTree? {
@@ -79,7 +79,7 @@ struct IncludeResolver {
         do throws(SourceText.Problem) {
             let text = try SourceText.decoded(bytes)
             if let problem = SourceText.forbiddenCharacter(in: text) { throw problem }
-            report.setText(text, of: source)
+            report.setSourceText(text, of: source)
             let insertions = VariableExpander(environment: environment, directory: Self.directory(of: path))
             return YAMLReader.tree(of: text, report: report, source: source, expander: insertions)
         } catch {
@@ -93,34 +93,38 @@ struct IncludeResolver {
         let shown = DiagnosticText.sanitized(file.path)
         let identity = environment.identity(of: file.path)
         if let other = includeLocations[identity] {
-            isComplete = false
+            allFilesWereRead = false
             let isFirst = other == SourceLocation(line: 1, column: 1)
-            let reason = isFirst ? "is the configuration itself" : "is included already at \(report.text(of: other))"
+            let reason =
+                isFirst
+                ? "is the configuration itself" : "is included already at \(report.formattedLocation(of: other))"
             file.field.fail("\(shown) \(reason); include each file once, for example with conf.d/*.yaml")
             return
         }
         includeLocations[identity] = file.field.location
         guard includeLocations.count <= Self.fileLimit else {
-            if isComplete { file.field.fail("must be at most \(Self.fileLimit) files in total; merge some of them") }
-            isComplete = false
+            if allFilesWereRead {
+                file.field.fail("must be at most \(Self.fileLimit) files in total; merge some of them")
+            }
+            allFilesWereRead = false
             return
         }
         do throws(UnreadableFile) {
             let bytes = try environment.bytes(of: file.path)
-            let source = report.addSource(named: file.path)
+            let source = report.addSourceFile(named: file.path)
             guard let tree = parseFile(bytes, source: source, path: file.path) else {
-                isComplete = false
+                allFilesWereRead = false
                 return
             }
             guard case .mapping(let entries) = tree.value else {
-                isComplete = false
+                allFilesWereRead = false
                 let expected = "must be a mapping with keys such as listeners and pools"
                 report.add("\(expected), got \(tree.value.displayText)", at: tree.location)
                 return
             }
             addSections(entries, of: file.path)
         } catch {
-            isComplete = false
+            allFilesWereRead = false
             switch error {
             case .directory: file.field.fail("\(shown) is a directory; write \(shown)/*.yaml for the files in it")
             case .failure(let reason): file.field.fail("\(shown) cannot be read: \(reason)")
@@ -131,15 +135,15 @@ struct IncludeResolver {
     /// Adds a file's sections and queues its includes.
     private mutating func addSections(_ entries: [ConfigurationTree.Entry], of path: String) {
         // Keys with the `x-` prefix only hold YAML anchors.
-        for entry in entries where !entry.key.hasPrefix("x-") && isAllowed(entry) {
+        for entry in entries where !entry.key.hasPrefix("x-") && isSectionAllowed(entry) {
             if entry.key == "include" {
-                pendingFiles += files(of: entry, in: Self.directory(of: path)).reversed()
+                pendingFiles += includedFiles(of: entry, in: Self.directory(of: path)).reversed()
             } else if let index = sectionIndices[entry.key] {
                 merge(entry, with: index)
             } else {
                 sectionIndices[entry.key] = sections.count
                 sections.append(entry)
-                if Self.mergeableSections.union(Self.splitSections).contains(entry.key),
+                if Self.mergeableSections.union(Self.sectionsMergeableWithRollout).contains(entry.key),
                     case .mapping(let named) = entry.tree.value
                 {
                     for one in named { entryLocations["\(entry.key).\(one.key)"] = one.keyLocation }
@@ -149,7 +153,7 @@ struct IncludeResolver {
     }
 
     /// Returns false and reports an error for a host-only section in a shared fragment.
-    private func isAllowed(_ entry: ConfigurationTree.Entry) -> Bool {
+    private func isSectionAllowed(_ entry: ConfigurationTree.Entry) -> Bool {
         guard report.shared != nil else { return true }
         let field = ConfigurationValue(
             value: entry.tree.value,
@@ -164,11 +168,11 @@ struct IncludeResolver {
 
     /// Merges a section that an earlier file also defines.
     private mutating func merge(_ entry: ConfigurationTree.Entry, with index: Int) {
-        let isSplit = report.shared != nil && Self.splitSections.contains(entry.key)
+        let isSplit = report.shared != nil && Self.sectionsMergeableWithRollout.contains(entry.key)
         guard Self.mergeableSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
             case .mapping(let present) = sections[index].tree.value
         else {
-            let place = report.text(of: sections[index].keyLocation)
+            let place = report.formattedLocation(of: sections[index].keyLocation)
             report.add(
                 "is already defined at \(place); keep one",
                 path: DiagnosticText.sanitized(entry.key),
@@ -180,8 +184,9 @@ struct IncludeResolver {
         for one in more {
             let path = "\(entry.key).\(one.key)"
             if let owner = entryLocations[path] {
-                let message = "is already defined at \(report.text(of: owner)); give it another name, or keep one"
-                report.add(message, path: DiagnosticText.path(entry.key, key: one.key), at: one.keyLocation)
+                let message =
+                    "is already defined at \(report.formattedLocation(of: owner)); give it another name, or keep one"
+                report.add(message, path: DiagnosticText.keyPath(entry.key, key: one.key), at: one.keyLocation)
             } else {
                 entryLocations[path] = one.keyLocation
                 joined.append(one)
@@ -191,7 +196,7 @@ struct IncludeResolver {
     }
 
     /// The files that an `include` names, in their order.
-    private func files(of entry: ConfigurationTree.Entry, in directory: String) -> [PendingFile] {
+    private func includedFiles(of entry: ConfigurationTree.Entry, in directory: String) -> [PendingFile] {
         let value = ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,

@@ -1,7 +1,7 @@
 /// Maps other proxies' configuration keys to Apus keys, for hints.
 enum KeySynonyms {
     /// Candidate Apus keys for each key of another proxy; the first one valid in the section is suggested.
-    private static let names: [String: [String]] = [
+    private static let apusKeysByForeignKey: [String: [String]] = [
         "auth_basic": ["basic_auth"], "auth_request": ["forward_auth"],
         "backend": ["pool", "backends", "pools"], "backends": ["pools"], "balance": ["algorithm"],
         "bind": ["address", "listeners"], "clusters": ["pools"], "default_backend": ["pool"], "dns": ["resolver"],
@@ -17,7 +17,7 @@ enum KeySynonyms {
     ]
 
     /// The Apus equivalent of a key, among the keys of a section.
-    static func name(for written: String, among keys: [String]) -> String? {
-        names[written.lowercased()]?.first(where: keys.contains)
+    static func equivalentKey(for written: String, among keys: [String]) -> String? {
+        apusKeysByForeignKey[written.lowercased()]?.first(where: keys.contains)
     }
 }

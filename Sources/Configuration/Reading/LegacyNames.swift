@@ -1,6 +1,6 @@
 /// Names of keys and values from earlier releases, which remain valid as aliases.
 enum LegacyNames {
-    private static let currentNames: [String: String] = [
+    private static let currentNamesByAlias: [String: String] = [
         "authority": "acme_server",
         "failed_sign_ins": "failed_logins",
         "folder": "directory",
@@ -12,5 +12,5 @@ enum LegacyNames {
     ]
 
     /// Returns the current name for an alias, and any other name unchanged.
-    static func resolve(_ name: String) -> String { currentNames[name] ?? name }
+    static func resolve(_ name: String) -> String { currentNamesByAlias[name] ?? name }
 }

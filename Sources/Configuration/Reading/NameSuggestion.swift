@@ -1,9 +1,9 @@
 /// Suggests a correction for a misspelled name.
 enum NameSuggestion {
     /// A prefix at least this long matches the whole name (`warn`, `leastconn`).
-    private static let prefixLength = 3
+    private static let minPrefixLength = 3
     /// Names with a greater edit distance are other words, not typing errors.
-    private static let distanceLimit = 3
+    private static let maxEditDistance = 3
 
     /// The name closest to `written`, if any is close.
     ///
@@ -13,19 +13,19 @@ enum NameSuggestion {
         var best: (name: String, distance: Int)?
         for name in names {
             let candidate = normalized(name)
-            if wanted.count >= prefixLength, candidate.starts(with: wanted) {
+            if wanted.count >= minPrefixLength, candidate.starts(with: wanted) {
                 return name
             }
-            guard abs(candidate.count - wanted.count) <= distanceLimit else { continue }
-            let limit = min(distanceLimit, max(1, max(wanted.count, candidate.count) / 3))
-            let distance = distance(wanted, candidate, limit: min(limit, (best?.distance ?? .max) - 1))
+            guard abs(candidate.count - wanted.count) <= maxEditDistance else { continue }
+            let limit = min(maxEditDistance, max(1, max(wanted.count, candidate.count) / 3))
+            let distance = editDistance(wanted, candidate, limit: min(limit, (best?.distance ?? .max) - 1))
             if let distance { best = (name, distance) }
         }
         return best?.name
     }
 
     /// Returns the edit distance (optimal string alignment) between two names; nil if it exceeds `limit`.
-    static func distance(_ one: [UInt8], _ other: [UInt8], limit: Int) -> Int? {
+    static func editDistance(_ one: [UInt8], _ other: [UInt8], limit: Int) -> Int? {
         var beforeLast: [Int] = []
         var last = Array(0...other.count)
         for row in one.indices {

@@ -2,7 +2,7 @@
 struct Section {
     let field: ConfigurationValue
     /// The legacy name under which a key is written, by its current name.
-    private var aliases: [String: String] = [:]
+    private var legacyKeysByCurrentName: [String: String] = [:]
 
     /// Wraps a mapping and reports its unknown keys.
     ///
@@ -16,7 +16,7 @@ struct Section {
                 "a mapping with the key\(keys.count == 1 ? "" : "s") \(keys.joined(separator: ", "))",
                 remedy: field.value.isEmpty
                     ? "indent its contents, or remove the key"
-                    : field.value.scalar.flatMap { Self.spaceRemedy($0, among: keys) }
+                    : field.value.scalar.flatMap { Self.missingSpaceHint($0, among: keys) }
             )
             return nil
         }
@@ -24,7 +24,7 @@ struct Section {
         for entry in entries where !keys.contains(entry.key) {
             let name = LegacyNames.resolve(entry.key)
             if keys.contains(name), field.entry(name) == nil {
-                aliases[name] = entry.key
+                legacyKeysByCurrentName[name] = entry.key
                 continue
             }
             let message =
@@ -33,9 +33,9 @@ struct Section {
                 } else if later.contains(entry.key) {
                     "not supported by this version; remove it"
                 } else {
-                    "unknown key" + Self.hint(for: entry.key, among: keys, report: field.report)
+                    "unknown key" + Self.unknownKeyHint(for: entry.key, among: keys, report: field.report)
                 }
-            let path = DiagnosticText.path(field.path, key: entry.key)
+            let path = DiagnosticText.keyPath(field.path, key: entry.key)
             field.report.add(message, path: path, at: entry.keyLocation)
         }
         // If the parent key is forbidden and already reported, do not report its nested keys too.
@@ -44,23 +44,23 @@ struct Section {
         }
     }
 
-    private static func hint(for key: String, among keys: [String], report: ValidationReport) -> String {
-        if let name = KeySynonyms.name(for: key, among: keys) {
+    private static func unknownKeyHint(for key: String, among keys: [String], report: ValidationReport) -> String {
+        if let name = KeySynonyms.equivalentKey(for: key, among: keys) {
             return "; did you mean \(DiagnosticText.quoted(name))?"
         }
-        if let remedy = Self.spaceRemedy(key, among: keys) { return "; \(remedy)" }
+        if let remedy = Self.missingSpaceHint(key, among: keys) { return "; \(remedy)" }
         return report.hint(for: key, among: keys, otherwise: "known keys are \(keys.joined(separator: ", "))")
     }
 
     /// The remedy for text such as `pool:web`, which YAML parses as one scalar.
-    private static func spaceRemedy(_ text: String, among keys: [String]) -> String? {
+    private static func missingSpaceHint(_ text: String, among keys: [String]) -> String? {
         guard let colon = text.firstIndex(of: ":"), keys.contains(String(text[..<colon])) else { return nil }
         return "put a space after the colon of \(DiagnosticText.quoted("\(text[...colon])"))"
     }
 
     /// The value of a key; nil when the section has no such key.
     func field(_ key: String) -> ConfigurationValue? {
-        var value = field.entry(aliases[key] ?? key)
+        var value = field.entry(legacyKeysByCurrentName[key] ?? key)
         value?.schemaPath = field.schemaPath(of: key)
         return value
     }
@@ -70,7 +70,7 @@ struct Section {
         if let found = field(key) { return found }
         field.report.add(
             "required key is missing; \(purpose)",
-            path: DiagnosticText.path(field.path, key: key),
+            path: DiagnosticText.keyPath(field.path, key: key),
             at: field.location
         )
         return nil

@@ -4,7 +4,7 @@ final class ValidationReport {
     static let hintLimit = 20
 
     /// A configuration file that errors can refer to.
-    private struct Source {
+    private struct ConfigurationSourceFile {
         var name: String
         var text: String
     }
@@ -16,7 +16,7 @@ final class ValidationReport {
     /// The keys that the container or Kubernetes object may set; nil when a file is read.
     let allowedKeys: Set<String>?
     /// The files that were read, indexed by ``SourceLocation/fileIndex``.
-    private var sources: [Source]
+    private var sources: [ConfigurationSourceFile]
     /// The errors, in the order in which they were found.
     private(set) var errors: [ConfigurationError] = []
     private(set) var warnings: [ConfigurationError] = []
@@ -25,7 +25,7 @@ final class ValidationReport {
     /// Regexes for the caller to compile.
     ///
     /// Storing the `ConfigurationValue` itself would create a reference cycle.
-    private var regexes: [(text: String, path: String, location: SourceLocation)] = []
+    private var pendingRegexChecks: [(text: String, path: String, location: SourceLocation)] = []
     /// Referenced files for the caller to validate.
     private var files: [(file: ConfiguredFile, path: String, location: SourceLocation)] = []
     /// The map names that templates may use.
@@ -40,19 +40,19 @@ final class ValidationReport {
     init(file: String, host: HostInfo = HostInfo()) {
         self.host = host
         allowedKeys = nil
-        sources = [Source(name: file, text: "")]
+        sources = [ConfigurationSourceFile(name: file, text: "")]
     }
 
     /// Creates an empty report for a fragment.
-    init(forFragment origin: String, allowedKeys: Set<String> = AllowedKeys.tenant) {
+    init(forFragment origin: String, allowedKeys: Set<String> = AllowedConfigurationKeys.tenant) {
         host = HostInfo()
         self.allowedKeys = allowedKeys
-        sources = [Source(name: origin, text: "")]
+        sources = [ConfigurationSourceFile(name: origin, text: "")]
     }
 
     /// Registers a file and returns its index.
-    func addSource(named name: String) -> Int {
-        sources.append(Source(name: name, text: ""))
+    func addSourceFile(named name: String) -> Int {
+        sources.append(ConfigurationSourceFile(name: name, text: ""))
         return sources.count - 1
     }
 
@@ -60,12 +60,14 @@ final class ValidationReport {
     func beginSharedFragment(_ fragment: SharedFragment) { shared = (fragment, sources.count) }
 
     /// Stores a file's text, so that lines with errors can be searched for invisible characters.
-    func setText(_ text: String, of source: Int) {
+    func setSourceText(_ text: String, of source: Int) {
         sources[source].text = text
     }
 
     /// Formats a location as `FILE:LINE`.
-    func text(of location: SourceLocation) -> String { "\(sources[location.fileIndex].name):\(location.line)" }
+    func formattedLocation(of location: SourceLocation) -> String {
+        "\(sources[location.fileIndex].name):\(location.line)"
+    }
 
     /// Adds an error, by default for the file as a whole.
     func add(_ message: String, path: String = "", at location: SourceLocation = SourceLocation(line: 1, column: 1)) {
@@ -78,7 +80,7 @@ final class ValidationReport {
     }
 
     /// Adds a warning that is given only if there are no errors.
-    func warnIfValid(_ message: String, path: String, at location: SourceLocation) {
+    func warnUnlessErrors(_ message: String, path: String, at location: SourceLocation) {
         deferredWarnings.append(warning(message, path: path, at: location))
     }
 
@@ -90,19 +92,19 @@ final class ValidationReport {
     /// Returns `; did you mean "x"?`, or `; ` and `otherwise` if no name is close; empty after ``hintLimit`` hints.
     func hint(for written: String, among names: [String], otherwise: @autoclosure () -> String) -> String {
         guard hintCount < Self.hintLimit else { return "" }
-        let near = nearest(to: written, among: names)
+        let near = closestName(to: written, among: names)
         return near.map { "; did you mean \(DiagnosticText.quoted($0))?" } ?? "; " + otherwise()
     }
 
     /// The closest name; nil if none is close, or after ``hintLimit`` hints.
-    func nearest(to written: String, among names: [String]) -> String? {
+    func closestName(to written: String, among names: [String]) -> String? {
         hintCount += 1
         return hintCount <= Self.hintLimit ? NameSuggestion.closest(written, among: names) : nil
     }
 
     /// Queues a regex for validation.
     func deferCheck(regex text: String, at field: ConfigurationValue) {
-        regexes.append((text, field.path, field.location))
+        pendingRegexChecks.append((text, field.path, field.location))
     }
 
     /// Queues a file for validation.
@@ -122,7 +124,7 @@ final class ValidationReport {
 
     /// Validates the queued regexes and files with the callbacks passed to `Configuration.load`.
     func runDeferredChecks(regex checkRegex: (String) -> String?, file checkFile: (ConfiguredFile) -> [FileProblem]) {
-        for regex in regexes {
+        for regex in pendingRegexChecks {
             if let problem = checkRegex(regex.text) {
                 add(
                     "must be a regular expression (PCRE2): \(DiagnosticText.sanitized(problem))",

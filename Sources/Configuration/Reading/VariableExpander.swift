@@ -14,7 +14,13 @@ struct VariableExpander {
     }
 
     /// Returns the expanded value; reports an error and returns `.invalid` if a variable or file is unavailable.
-    func value(of text: String, isPlain: Bool, path: String, at location: SourceLocation, report: ValidationReport)
+    func expandedValue(
+        of text: String,
+        isPlain: Bool,
+        path: String,
+        at location: SourceLocation,
+        report: ValidationReport
+    )
         -> ConfigurationTree.Value
     {
         guard text.utf8.contains(UInt8(ascii: "$")), text.contains("${env:") || text.contains("${file:") else {
@@ -36,7 +42,7 @@ struct VariableExpander {
         while let start = rest.firstRange(of: "${"), let end = rest[start.upperBound...].firstIndex(of: "}") {
             let name = rest[start.upperBound..<end]
             result += rest[..<start.lowerBound]
-            if name.hasPrefix("env:"), let found = try variable(name.dropFirst(4)) {
+            if name.hasPrefix("env:"), let found = try environmentValue(name.dropFirst(4)) {
                 result += found
             } else if name.hasPrefix("file:"), name.utf8.count > 5 {
                 result += try contents(of: String(name.dropFirst(5)))
@@ -50,7 +56,7 @@ struct VariableExpander {
     }
 
     /// The value of `NAME` or `NAME|default`; nil if NAME is not a valid variable name.
-    private func variable(_ written: Substring) throws(ExpansionError) -> String? {
+    private func environmentValue(_ written: Substring) throws(ExpansionError) -> String? {
         let name = String(written.prefix { $0 != "|" })
         guard let first = name.unicodeScalars.first, !("0"..."9").contains(first),
             name.unicodeScalars.allSatisfy({ NameSyntax.isAlphanumeric($0) || $0 == "_" })
@@ -58,12 +64,13 @@ struct VariableExpander {
         guard let value = environment.variable(name) else {
             guard written.utf8.count > name.utf8.count else {
                 let isHidden =
-                    environment is SharedFragmentEnvironment && !name.hasPrefix(SharedFragment.variablePrefix)
+                    environment is SharedFragmentEnvironment
+                    && !name.hasPrefix(SharedFragment.environmentVariablePrefix)
                 if isHidden {
                     throw ExpansionError(
                         message:
                             "a shared configuration may only read variables that begin with "
-                            + "\(SharedFragment.variablePrefix); rename it"
+                            + "\(SharedFragment.environmentVariablePrefix); rename it"
                     )
                 }
                 let remedy = "set it, or write ${env:\(DiagnosticText.sanitized(name))|VALUE} to give a default"

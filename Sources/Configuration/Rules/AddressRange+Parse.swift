@@ -3,7 +3,7 @@ import Base
 extension ConfigurationValue {
     /// The maximum number of ranges in a list.
     private static let rangeLimit = 1_024
-    private static let expectedRange = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
+    private static let expectedRangeDescription = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
 
     /// A list of networks and addresses, or one of them.
     func addressRanges() -> [AddressRange] {
@@ -11,12 +11,12 @@ extension ConfigurationValue {
     }
 
     func addressRange() -> AddressRange? {
-        guard let text = text(expecting: Self.expectedRange) else { return nil }
+        guard let text = text(expecting: Self.expectedRangeDescription) else { return nil }
         if text == "unix" { return .unix }
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard let literal = ScopedAddress(parts[0]), literal.zone.isEmpty else {
             failExpecting(
-                Self.expectedRange,
+                Self.expectedRangeDescription,
                 remedy: DiagnosticText.suggestedList(in: text).map { "write a list: \($0)" }
             )
             return nil
@@ -24,28 +24,29 @@ extension ConfigurationValue {
         let bits = literal.bytes.count * 8
         guard parts.count == 2 else { return .network(bytes: literal.bytes, prefix: bits) }
         guard let prefix = Quantity.unsignedInteger(parts[1]), (0...bits).contains(prefix) else {
-            failExpecting(Self.expectedRange, remedy: "the prefix length must be 0 to \(bits)")
+            failExpecting(Self.expectedRangeDescription, remedy: "the prefix length must be 0 to \(bits)")
             return nil
         }
-        let network = Self.network(of: literal.bytes, prefix: prefix)
+        let network = Self.networkAddress(of: literal.bytes, prefix: prefix)
         guard network == literal.bytes else {
             failExpecting(
-                Self.expectedRange,
-                remedy: "bits after the first \(prefix) must be zero: write \(Self.text(of: network))/\(prefix)"
+                Self.expectedRangeDescription,
+                remedy:
+                    "bits after the first \(prefix) must be zero: write \(Self.addressString(of: network))/\(prefix)"
             )
             return nil
         }
         return .network(bytes: network, prefix: prefix)
     }
 
-    private static func network(of bytes: [UInt8], prefix: Int) -> [UInt8] {
+    private static func networkAddress(of bytes: [UInt8], prefix: Int) -> [UInt8] {
         bytes.enumerated().map { index, byte in
             let kept = min(8, max(0, prefix - index * 8))
             return kept == 0 ? 0 : byte & (0xFF << UInt8(8 - kept))
         }
     }
 
-    private static func text(of bytes: [UInt8]) -> String {
+    private static func addressString(of bytes: [UInt8]) -> String {
         if bytes.count == 4 { return bytes.map(String.init).joined(separator: ".") }
         return stride(from: 0, to: 16, by: 2)
             .map { String(UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 + 1]), radix: 16) }.joined(separator: ":")

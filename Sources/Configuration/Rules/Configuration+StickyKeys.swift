@@ -7,7 +7,7 @@ extension Configuration {
             guard let sticky = pool.sticky, sticky.keyFile == nil else { continue }
             list.report.add(
                 "requires 'key_file' in an insecure cluster; run 'apus keygen' and copy the key to all nodes",
-                path: DiagnosticText.path(DiagnosticText.path(list.path, key: entry.key), key: "sticky"),
+                path: DiagnosticText.keyPath(DiagnosticText.keyPath(list.path, key: entry.key), key: "sticky"),
                 at: entry.keyLocation
             )
         }

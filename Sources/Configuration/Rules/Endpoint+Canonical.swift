@@ -2,7 +2,7 @@ import Base
 
 extension Endpoint {
     /// The maximum length in bytes of an address shared between nodes.
-    private static let maxSharedLength = 255
+    private static let maxGossipedAddressLength = 255
 
     /// The normalized form, such as `[fd00::7]:8000` for `[FD00:0::7]:8000`.
     package var canonical: Endpoint {
@@ -24,8 +24,8 @@ extension Endpoint {
     /// - Throws: An error that says how to correct the address.
     package static func parseBackend(_ text: String) throws(AddressParseError) -> Endpoint {
         let endpoint = try Endpoint(text, for: .connecting).canonical
-        guard endpoint.text.utf8.count <= maxSharedLength else {
-            throw AddressParseError(remedy: "an address must be at most \(maxSharedLength) bytes")
+        guard endpoint.text.utf8.count <= maxGossipedAddressLength else {
+            throw AddressParseError(remedy: "an address must be at most \(maxGossipedAddressLength) bytes")
         }
         return endpoint
     }

@@ -16,7 +16,7 @@ extension Endpoint {
             let peers = use == .nameServer ? "name servers" : "members"
             throw AddressParseError(remedy: "\(peers) talk over the network; write an IP address and a port")
         } else if text.hasPrefix("unix:") {
-            self = .unix(try Self.unixPath(String(text.dropFirst(5))))
+            self = .unix(try Self.validatedUnixPath(String(text.dropFirst(5))))
         } else if text.contains("://") {
             throw AddressParseError(remedy: "leave the scheme and the path out")
         } else if text.hasPrefix("/") {
@@ -26,14 +26,14 @@ extension Endpoint {
                 remedy: use.allowsHostNames ? "write a list: \(list)" : "only one address is allowed"
             )
         } else if text.hasPrefix("[") {
-            self = try Self.bracketed(text, for: use)
+            self = try Self.parseBracketedIPv6(text, for: use)
         } else {
-            self = try Self.unbracketed(text, for: use)
+            self = try Self.parseHostAndPort(text, for: use)
         }
     }
 
     /// A canonical string for comparing addresses; nil for port 0, where the kernel assigns a new port on each bind.
-    var identity: String? {
+    var canonicalAddressKey: String? {
         switch self {
         case .ip(_, port: 0): nil
         case .ip(let text, let port):
@@ -50,12 +50,12 @@ extension Endpoint {
     /// The fast path for an IPv4 address and port, since lists may have thousands; nil for anything else.
     private static func parseIPv4(_ text: String, for use: Purpose) -> Endpoint? {
         guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")), ScopedAddress(v4: text[..<colon]) != nil,
-            let port = try? port(text[colon...].dropFirst(), for: use)
+            let port = try? parsePort(text[colon...].dropFirst(), for: use)
         else { return nil }
         return .ip(String(text[..<colon]), port: port)
     }
 
-    private static func unixPath(_ path: String) throws(AddressParseError) -> String {
+    private static func validatedUnixPath(_ path: String) throws(AddressParseError) -> String {
         guard path.hasPrefix("/"), path.utf8.count > 1 else {
             throw AddressParseError(
                 remedy: "the path of a Unix socket must be absolute, such as unix:/run/apus/app.sock"
@@ -70,7 +70,7 @@ extension Endpoint {
         return path
     }
 
-    private static func bracketed(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
+    private static func parseBracketedIPv6(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
         guard let close = text.firstIndex(of: "]") else {
             throw AddressParseError(remedy: "the closing ] is missing")
         }
@@ -82,10 +82,10 @@ extension Endpoint {
         guard rest.hasPrefix(":") else {
             throw AddressParseError(remedy: "add a port, such as \(text.prefix(through: close)):\(use.examplePort)")
         }
-        return .ip(String(address), port: try port(rest.dropFirst(), for: use))
+        return .ip(String(address), port: try parsePort(rest.dropFirst(), for: use))
     }
 
-    private static func unbracketed(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
+    private static func parseHostAndPort(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count <= 2 else {
             throw AddressParseError(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(use.examplePort)\"")
@@ -94,7 +94,7 @@ extension Endpoint {
             throw AddressParseError(remedy: "a host and a port are needed, such as \(use.example)")
         }
         let host = String(parts[0])
-        let port = try port(parts[1], for: use)
+        let port = try parsePort(parts[1], for: use)
         if host.isEmpty || host == "*" {
             throw AddressParseError(
                 remedy: use.isBindAddress
@@ -115,7 +115,7 @@ extension Endpoint {
         return .host(host, port: port)
     }
 
-    private static func port(_ text: Substring, for use: Purpose) throws(AddressParseError) -> Int {
+    private static func parsePort(_ text: Substring, for use: Purpose) throws(AddressParseError) -> Int {
         let range = use.isBindAddress ? 0...65_535 : 1...65_535
         guard text.utf8.count <= 5, let port = Quantity.integer(String(text)), range.contains(port) else {
             throw AddressParseError(remedy: "the port must be \(range.lowerBound) to \(range.upperBound)")

@@ -1,7 +1,7 @@
 /// Syntax rules for names in the configuration.
 package enum NameSyntax {
     /// Whether a string is a valid node, listener or pool name; `/` is excluded so that `POOL/BACKEND` is unambiguous.
-    static func isName(_ text: String) -> Bool {
+    static func isValidName(_ text: String) -> Bool {
         guard let first = text.unicodeScalars.first, isAlphanumeric(first), text.utf8.count <= 64 else { return false }
         return text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-".unicodeScalars.contains($0) }
     }
@@ -28,7 +28,7 @@ package enum NameSyntax {
     static let backendNameRule = "1 to 128 letters, digits and any of . _ - : / % [ ]"
 
     /// Whether a string is a token (RFC 9110, 5.6.2), as used for method, header and cookie names.
-    static func isToken(_ text: String) -> Bool {
+    static func isHTTPToken(_ text: String) -> Bool {
         !text.isEmpty
             && text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "!#$%&'*+-.^_`|~".unicodeScalars.contains($0) }
     }

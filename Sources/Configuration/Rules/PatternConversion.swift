@@ -1,7 +1,7 @@
 /// Converts other proxies' globs and search regexes to Apus's full-match patterns.
 package enum PatternConversion {
     /// Suggests a replacement for a path with `*`, which Apus takes literally; nil if it has none.
-    static func remedy(forPath path: String) -> String? {
+    static func suggestedPattern(forPath path: String) -> String? {
         guard path.contains("*") else { return nil }
         if path.contains(".*") || path.contains("(") { return "path_regex: \(DiagnosticText.quoted(path))" }
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
@@ -51,7 +51,7 @@ package enum PatternConversion {
             return (".*?(?:\(expression)\\E).*", false)
         }
         let options = expression.prefixMatch(of: #/\(\?[a-zA-Z]+\)/#).map { String($0.output) } ?? ""
-        let alternatives = alternatives(of: String(expression.dropFirst(options.count)))
+        let alternatives = topLevelAlternatives(of: String(expression.dropFirst(options.count)))
         var isAnchored = false
         let whole = alternatives.map { alternative in
             var core = alternative[...]
@@ -64,7 +64,7 @@ package enum PatternConversion {
             if endsWithAnchor(core) {
                 core = core.dropLast()
                 isAnchored = true
-            } else if !endsWithAnything(core) {
+            } else if !endsWithDotStar(core) {
                 core += ".*"
             }
             return String(core)
@@ -74,7 +74,7 @@ package enum PatternConversion {
 
     private static func endsWithAnchor(_ expression: Substring) -> Bool { ends(expression, with: "$") }
 
-    private static func endsWithAnything(_ expression: Substring) -> Bool { ends(expression, with: ".*") }
+    private static func endsWithDotStar(_ expression: Substring) -> Bool { ends(expression, with: ".*") }
 
     /// Whether a regex ends with an unescaped metacharacter.
     private static func ends(_ expression: Substring, with sign: String) -> Bool {
@@ -83,7 +83,7 @@ package enum PatternConversion {
     }
 
     /// Splits a regex at each top-level `|`.
-    private static func alternatives(of expression: String) -> [String] {
+    private static func topLevelAlternatives(of expression: String) -> [String] {
         var alternatives = [""]
         var depth = 0
         var isEscaped = false

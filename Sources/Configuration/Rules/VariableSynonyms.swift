@@ -1,7 +1,7 @@
 /// Detects nginx and HAProxy variables, which Apus treats as literal text, and suggests equivalents.
 enum VariableSynonyms {
     /// Maps nginx variables to Apus variables.
-    private static let nginx = [
+    private static let nginxEquivalents = [
         "remote_addr": "client_ip", "binary_remote_addr": "client_ip", "realip_remote_addr": "client_ip",
         "proxy_add_x_forwarded_for": "client_ip", "remote_port": "client_port", "scheme": "scheme", "host": "host",
         "http_host": "host", "server_port": "port", "uri": "path", "document_uri": "path", "request_uri": "path",
@@ -9,7 +9,7 @@ enum VariableSynonyms {
         "ssl_client_s_dn": "certificate_subject",
     ]
     /// Maps HAProxy sample fetches to Apus variables.
-    private static let haproxy = [
+    private static let haproxyEquivalents = [
         "src": "client_ip", "src_port": "client_port", "dst_port": "port", "path": "path", "query": "query",
         "unique-id": "request_id", "ssl_c_s_dn": "certificate_subject",
     ]
@@ -27,13 +27,13 @@ enum VariableSynonyms {
             match -> (String, String)? in
             let (fetch, argument) = (String(match.output.1), match.output.2.map(String.init))
             if let argument, fetch.hasSuffix("hdr") { return (String(match.output.0), "header:\(argument)") }
-            return haproxy[fetch].map { (String(match.output.0), $0) }
+            return haproxyEquivalents[fetch].map { (String(match.output.0), $0) }
         }
         return dollars + percents
     }
 
     private static func name(ofNginx variable: String, hasGroups: Bool) -> String? {
-        if let name = nginx[variable] { return name }
+        if let name = nginxEquivalents[variable] { return name }
         if variable.count == 1, variable != "0", Quantity.integer(variable) != nil { return hasGroups ? variable : nil }
         if variable.hasPrefix("http_") {
             return "header:" + variable.dropFirst(5).map { $0 == "_" ? "-" : String($0) }.joined()

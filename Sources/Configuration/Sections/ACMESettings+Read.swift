@@ -81,7 +81,9 @@ extension ACMESettings.DNS {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["exec", "server", "key_name", "key_file", "wait"]) else { return nil }
         let exec = section.field("exec")
-        guard let provider = section.field("server") == nil ? readPrograms(section) : readServer(section) else {
+        guard
+            let provider = section.field("server") == nil ? readDNSHookPrograms(section) : readDNSUpdateServer(section)
+        else {
             return nil
         }
         if case .server = provider { exec?.fail("exec and server exclude each other; remove one") }
@@ -89,7 +91,7 @@ extension ACMESettings.DNS {
         return Self(provider: provider, propagationDelay: wait)
     }
 
-    private static func readPrograms(_ section: Section) -> Provider? {
+    private static func readDNSHookPrograms(_ section: Section) -> Provider? {
         let purpose = "the program that sets and removes TXT records; or 'server', a name server that takes updates"
         guard let exec = section.required("exec", purpose) else { return nil }
         guard case .mapping = exec.value else {
@@ -102,7 +104,7 @@ extension ACMESettings.DNS {
         return .programs(present: present, cleanup: cleanup)
     }
 
-    private static func readServer(_ section: Section) -> Provider? {
+    private static func readDNSUpdateServer(_ section: Section) -> Provider? {
         guard let address = section.field("server")?.nameServer(),
             let name = section.required("key_name", "the name of the TSIG key for DNS updates")?.text(),
             let file = section.required("key_file", "the file with that key in base64"),
@@ -117,7 +119,7 @@ extension Listener.TLS {
     /// The maximum number of ACME names per listener.
     fileprivate static let maxACMENames = 1_000
     /// The maximum number and total length of the names in one certificate.
-    private static let perCertificateLimit = (names: 100, bytes: 1_500)
+    private static let maxNamesPerCertificate = (names: 100, bytes: 1_500)
 
     /// Parses `auto`: a list of names, or `true` for the routes' hosts.
     ///
@@ -135,14 +137,16 @@ extension Listener.TLS {
         var seen: Set<String> = []
         return field.list(of: "host names", limit: maxACMENames).compactMap { element in
             guard case .list = element.value else {
-                return readName(element).flatMap { seen.insert($0).inserted ? $0 : nil }
+                return readCertificateName(element).flatMap { seen.insert($0).inserted ? $0 : nil }
             }
-            let names = element.list(of: "host names", limit: perCertificateLimit.names).compactMap(readName)
+            let names = element.list(of: "host names", limit: maxNamesPerCertificate.names).compactMap(
+                readCertificateName
+            )
             // Sort the names, so that reordering them in the file does not order a new certificate.
             let shared = names.filter { seen.insert($0).inserted }.sorted().joined(separator: " ")
-            if shared.utf8.count > perCertificateLimit.bytes {
+            if shared.utf8.count > maxNamesPerCertificate.bytes {
                 element.fail(
-                    "a certificate's names may total at most \(perCertificateLimit.bytes) bytes; split them up"
+                    "a certificate's names may total at most \(maxNamesPerCertificate.bytes) bytes; split them up"
                 )
             }
             return shared.isEmpty ? nil : shared
@@ -154,7 +158,7 @@ extension Listener.TLS {
         field.isKeyword("auto") || field.value.boolValue == true
     }
 
-    private static func readName(_ field: ConfigurationValue) -> String? {
+    private static func readCertificateName(_ field: ConfigurationValue) -> String? {
         let expected = "a host name such as www.example.com"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
         // A CA cannot validate loopback or wildcard addresses.
@@ -180,7 +184,7 @@ extension Listener {
     }
 
     /// Whether the listener uses ACME, even if it has no hosts yet.
-    fileprivate var ordersCertificates: Bool { tls.map { $0.ordersForRouteHosts || !$0.acmeNames.isEmpty } ?? false }
+    fileprivate var usesACME: Bool { tls.map { $0.ordersForRouteHosts || !$0.acmeNames.isEmpty } ?? false }
 
     fileprivate var isPlainHTTP: Bool { tls == nil && streams == nil && sessions == nil }
 
@@ -204,7 +208,7 @@ extension ACMESettings {
         let mayServePort80 = plain.contains { $0.port == nil || $0.port == 80 }
         if plain.isEmpty {
             certificates.challenges = [.tls]
-        } else if !mayServePort80, listeners.contains(where: { $0.port == 443 && $0.ordersCertificates }) {
+        } else if !mayServePort80, listeners.contains(where: { $0.port == 443 && $0.usesACME }) {
             certificates.challenges = [.tls, .http]
         }
         return certificates
@@ -236,7 +240,7 @@ extension Configuration {
         listeners: [(listener: Listener, field: ConfigurationValue)],
         cluster: Cluster?
     ) {
-        let automatic = listeners.filter(\.listener.ordersCertificates)
+        let automatic = listeners.filter(\.listener.usesACME)
         guard let first = automatic.first else {
             if !section.awaitsRollout {
                 section.field("certificates")?.warn("no listener has 'tls: auto', so no certificates are ordered")

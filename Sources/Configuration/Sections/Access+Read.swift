@@ -2,7 +2,7 @@
 struct AccessSettings: Sendable, Equatable {
     /// The keys that select an authentication method.
     private static let authentication = ["basic_auth", "forward_auth", "openid", "jwt"]
-    static let names = authentication + ["cors", "request_id"]
+    static let configurationKeys = authentication + ["cors", "request_id"]
 
     private(set) var authentication: Route.AuthenticationMethod?
     private(set) var cors: Route.CORS?
@@ -13,7 +13,7 @@ struct AccessSettings: Sendable, Equatable {
     var isOIDC: Bool { if case .oidc = authentication { true } else { false } }
 
     /// Parses the access settings of a listener or route, inheriting unset values from `outer`.
-    init(_ section: Section, pools: PoolNames, within outer: AccessSettings = AccessSettings()) {
+    init(_ section: Section, pools: PoolNameResolver, within outer: AccessSettings = AccessSettings()) {
         self = outer
         let given = Self.authentication.filter { section.field($0) != nil }
         if given.count > 1, given != ["openid", "jwt"] {
@@ -46,7 +46,7 @@ struct AccessSettings: Sendable, Equatable {
     private static func read(
         _ field: ConfigurationValue,
         _ key: String,
-        pools: PoolNames,
+        pools: PoolNameResolver,
         within outer: Route.AuthenticationMethod?
     )
         -> Route.AuthenticationMethod?
@@ -86,13 +86,13 @@ struct AccessSettings: Sendable, Equatable {
 }
 
 extension Route.HeaderChanges {
-    private static let requestID = "x-request-id"
+    private static let requestIDHeaderName = "x-request-id"
 
     /// Sets `X-Request-ID`, unless the route changes that header itself.
     fileprivate mutating func addRequestID() {
         let names = (set + add).map { $0.name.lowercased() } + remove
-        if !names.contains(Self.requestID) {
-            set.append(Route.HeaderLine(name: Self.requestID, value: "${request_id}"))
+        if !names.contains(Self.requestIDHeaderName) {
+            set.append(Route.HeaderLine(name: Self.requestIDHeaderName, value: "${request_id}"))
         }
     }
 }

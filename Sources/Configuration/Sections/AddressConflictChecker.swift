@@ -6,7 +6,7 @@ struct AddressConflictChecker {
     private enum Transport: Hashable { case tcp, udp }
 
     /// A port, Unix socket path or systemd socket.
-    private struct Resource: Hashable {
+    private struct BoundResource: Hashable {
         private enum Identifier: Hashable {
             case port(Int)
             case path(String)
@@ -58,28 +58,29 @@ struct AddressConflictChecker {
         }
     }
 
-    private struct Claim {
+    private struct AddressClaim {
         var owner: String
-        var resources: [Resource]
+        var resources: [BoundResource]
         var scope: BindScope
         /// The configured value; nil for a default address.
         var field: ConfigurationValue?
         /// Whether the address is bound only if systemd passes no socket; it then conflicts only with an identical
         /// address.
-        var isFallback = false
+        var isSystemdFallback = false
         /// Whether the owner is a UDP listener; two may share a port, and the kernel prefers the more specific address.
-        var isShared = false
+        var allowsPortSharing = false
         /// The advice shown on a conflict.
         var remedy = "choose another address or port"
 
         func overlaps(_ other: Self) -> Bool {
-            let isNarrow = self.isFallback || other.isFallback || self.isShared && other.isShared
+            let isNarrow =
+                self.isSystemdFallback || other.isSystemdFallback || self.allowsPortSharing && other.allowsPortSharing
             return isNarrow ? self.scope == other.scope : self.scope.overlaps(other.scope)
         }
     }
 
     /// All addresses to bind, with defaults first so that a conflict is reported at an address in the file.
-    private var claims: [Claim] = []
+    private var claims: [AddressClaim] = []
 
     init(
         _ section: Section,
@@ -96,15 +97,23 @@ struct AddressConflictChecker {
             let transport: Transport = listener.sessions == nil ? .tcp : .udp
             self.add(listener.socket, transport, of: field)
             if listener.http3 { self.add(listener.socket, .udp, of: field) }
-            let isFallback = listener.socket != nil
+            let isSystemdFallback = listener.socket != nil
             let transports = listener.http3 ? [.tcp, .udp] : [transport]
-            self.add(listener.address, transports, of: field, isFallback: isFallback, isShared: transport == .udp)
+            self.add(
+                listener.address,
+                transports,
+                of: field,
+                isSystemdFallback: isSystemdFallback,
+                allowsPortSharing: transport == .udp
+            )
         }
         self.add(health?.socket, .tcp, of: section.field("health"))
-        self.add(health?.address, [.tcp], of: section.field("health"), isFallback: health?.socket != nil)
+        self.add(health?.address, [.tcp], of: section.field("health"), isSystemdFallback: health?.socket != nil)
         for (endpoint, field) in adminAddresses {
-            let resources = [Resource(endpoint, .tcp)].compactMap { $0 }
-            self.claims.append(Claim(owner: field.path, resources: resources, scope: BindScope(endpoint), field: field))
+            let resources = [BoundResource(endpoint, .tcp)].compactMap { $0 }
+            self.claims.append(
+                AddressClaim(owner: field.path, resources: resources, scope: BindScope(endpoint), field: field)
+            )
         }
         // Gossip takes the port for UDP and for TCP.
         self.add(cluster, [.tcp, .udp], of: section.field("cluster"))
@@ -112,7 +121,7 @@ struct AddressConflictChecker {
 
     /// Reports every listening address or socket that conflicts with an earlier one.
     func check() {
-        var taken: [Resource: [Claim]] = [:]
+        var taken: [BoundResource: [AddressClaim]] = [:]
         for claim in self.claims {
             let conflict = claim.resources.lazy.compactMap { taken[$0]?.first { $0.overlaps(claim) } }.first
             if let conflict, let field = claim.field {
@@ -134,36 +143,38 @@ struct AddressConflictChecker {
         return ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,
-            path: DiagnosticText.path(field.path, key: key),
+            path: DiagnosticText.keyPath(field.path, key: key),
             report: field.report
         )
     }
 
     private mutating func add(defaultOf path: String, _ endpoint: Endpoint, _ transports: [Transport]) {
-        let resources = transports.compactMap { Resource(endpoint, $0) }
-        self.claims.append(Claim(owner: "the default of \(path)", resources: resources, scope: BindScope(endpoint)))
+        let resources = transports.compactMap { BoundResource(endpoint, $0) }
+        self.claims.append(
+            AddressClaim(owner: "the default of \(path)", resources: resources, scope: BindScope(endpoint))
+        )
     }
 
     private mutating func add(
         _ endpoint: Endpoint?,
         _ transports: [Transport],
         of field: ConfigurationValue?,
-        isFallback: Bool = false,
-        isShared: Bool = false
+        isSystemdFallback: Bool = false,
+        allowsPortSharing: Bool = false
     ) {
         guard let endpoint, let written = Self.configuredValue("address", of: field) else { return }
-        let resources = transports.compactMap { Resource(endpoint, $0) }
-        var claim = Claim(owner: written.path, resources: resources, scope: BindScope(endpoint), field: written)
-        (claim.isFallback, claim.isShared) = (isFallback, isShared)
+        let resources = transports.compactMap { BoundResource(endpoint, $0) }
+        var claim = AddressClaim(owner: written.path, resources: resources, scope: BindScope(endpoint), field: written)
+        (claim.isSystemdFallback, claim.allowsPortSharing) = (isSystemdFallback, allowsPortSharing)
         self.claims.append(claim)
     }
 
     private mutating func add(_ socket: String?, _ transport: Transport, of field: ConfigurationValue?) {
         guard let socket, let written = Self.configuredValue("socket", of: field) else { return }
         self.claims.append(
-            Claim(
+            AddressClaim(
                 owner: written.path,
-                resources: [Resource(socket: socket, transport)],
+                resources: [BoundResource(socket: socket, transport)],
                 scope: .all,
                 field: written,
                 remedy: "each needs a socket unit of its own, with another FileDescriptorName="

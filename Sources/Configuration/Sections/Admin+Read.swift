@@ -17,9 +17,10 @@ struct AdminSection {
             return
         }
         guard let section = Section(field, keys: ["address", "token_file", "commands", "hosts"]) else { return }
-        addresses = Self.addresses(section)
+        addresses = Self.readAddresses(section)
         access.otherAddresses = addresses.dropFirst().map(\.endpoint)
-        access.hosts = section.field("hosts")?.list(of: "host names", limit: Self.hostLimit).compactMap(Self.host) ?? []
+        access.hosts =
+            section.field("hosts")?.list(of: "host names", limit: Self.hostLimit).compactMap(Self.readAllowedHost) ?? []
         access.tokenFile = section.readOptional("token_file") { field in
             guard let path = field.absolutePath(of: "a file") else { return nil }
             field.report.deferCheck(file: .adminTokens(path), at: field)
@@ -32,14 +33,14 @@ struct AdminSection {
         self.warnOfLikelyMistakes(section)
     }
 
-    private static func addresses(_ section: Section) -> [(endpoint: Endpoint, field: ConfigurationValue)] {
+    private static func readAddresses(_ section: Section) -> [(endpoint: Endpoint, field: ConfigurationValue)] {
         let purpose = "where the admin API listens, such as 127.0.0.1:9901"
         guard let field = section.required("address", purpose) else { return [] }
         let fields = if case .list = field.value { field.list(of: "addresses", limit: addressLimit) } else { [field] }
         return fields.compactMap { field in field.endpoint(for: .listening).map { ($0, field) } }
     }
 
-    private static func host(_ field: ConfigurationValue) -> String? {
+    private static func readAllowedHost(_ field: ConfigurationValue) -> String? {
         let expected = "a host name without port, such as lb.example.com"
         guard let name = field.text(expecting: expected) else { return nil }
         guard NameSyntax.isDomain(name) else {

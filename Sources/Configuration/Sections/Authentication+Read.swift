@@ -2,20 +2,21 @@
 
 extension Route.BasicAuth {
     /// The maximum number of inline users; a file may have more.
-    private static let userLimit = 1_000
+    private static let maxInlineUsers = 1_000
 
     /// Parses the path of a users file, or a mapping.
     static func read(_ field: ConfigurationValue) -> Self? {
         var passwords = Self()
         guard case .mapping = field.value else {
-            passwords.file = readFile(field)
+            passwords.file = readUsersFile(field)
             return passwords.file == nil ? nil : passwords
         }
         guard let section = Section(field, keys: ["users_file", "users", "realm", "user_header"]) else { return nil }
-        passwords.file = section.readOptional("users_file", readFile)
-        for entry in section.field("users")?.namedEntries("user names and password hashes", limit: userLimit) ?? [] {
+        passwords.file = section.readOptional("users_file", readUsersFile)
+        for entry in section.field("users")?.namedEntries("user names and password hashes", limit: maxInlineUsers) ?? []
+        {
             if entry.name.isEmpty || entry.name.contains(":") || !NameSyntax.isPrintable(entry.name) {
-                entry.failAtKey("a user name cannot contain colons or control characters; choose another name")
+                entry.reportErrorAtKey("a user name cannot contain colons or control characters; choose another name")
             }
             guard let hash = entry.field.secretText(expecting: "a password hash") else { continue }
             field.report.deferCheck(file: .passwordHash(hash), at: entry.field)
@@ -36,7 +37,7 @@ extension Route.BasicAuth {
         return passwords
     }
 
-    private static func readFile(_ field: ConfigurationValue) -> String? {
+    private static func readUsersFile(_ field: ConfigurationValue) -> String? {
         guard let path = field.absolutePath(of: "an htpasswd file") else { return nil }
         field.report.deferCheck(file: .users(path), at: field)
         return path
@@ -47,22 +48,22 @@ extension Route.ForwardAuth {
     /// The maximum number of names in a header list.
     private static let headerLimit = 64
 
-    static func read(_ field: ConfigurationValue, pools: PoolNames) -> Self? {
+    static func read(_ field: ConfigurationValue, pools: PoolNameResolver) -> Self? {
         let keys = ["pool", "path", "host", "send_headers", "copy_headers", "login_url", "login_for", "return_to"]
         guard let section = Section(field, keys: keys) else { return nil }
         let path = section.read("path", default: "/") { field in
             field.urlReference(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
         }
-        func names(_ key: String) -> [String]? {
+        func readHeaderNames(_ key: String) -> [String]? {
             section.field(key)?.list(of: "header names", limit: headerLimit).compactMap { $0.requestHeaderName() }
         }
-        let copied = names("copy_headers") ?? []
+        let copied = readHeaderNames("copy_headers") ?? []
         let loginURL = section.readOptional("login_url") { field in
             field.urlReference(expecting: "a URL or a path such as /oauth2/sign_in") { text in
                 ["/", "http://", "https://"].contains { text.hasPrefix($0) }
             }
         }
-        let sent = names("send_headers")
+        let sent = readHeaderNames("send_headers")
         let host = section.readOptional("host") { field in
             let host = field.hostAndPort()
             if host?.contains("${") == true { field.fail("must not contain variables; remove ${}") }
@@ -89,22 +90,22 @@ extension Route.ForwardAuth {
 
 extension Route.JWTAuth {
     /// The maximum number of issuers or audiences.
-    private static let listLimit = 64
+    private static let maxIssuersOrAudiences = 64
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["jwks_file", "jwks_url", "issuer", "audience", "leeway", "cookie", "query", "claim_headers"]
         guard let section = Section(field, keys: keys) else { return nil }
-        func texts(_ key: String, _ what: String) -> [String] {
-            section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.text() } ?? []
+        func readStringList(_ key: String, _ what: String) -> [String] {
+            section.field(key)?.list(of: what, limit: maxIssuersOrAudiences).compactMap { $0.text() } ?? []
         }
-        let keyLocation = readKeys(section)
+        let keyLocation = readJWKSLocation(section)
         let tokens = Self(
             keys: keyLocation ?? .file(""),
-            issuers: texts("issuer", "issuers"),
-            audiences: texts("audience", "audiences"),
+            issuers: readStringList("issuer", "issuers"),
+            audiences: readStringList("audience", "audiences"),
             leeway: section.read("leeway", default: .seconds(60)) { $0.duration(in: .zero ... .seconds(3_600)) },
             cookie: section.readOptional("cookie") { field in
-                guard let name = field.text(expecting: "the name of a cookie"), NameSyntax.isToken(name) else {
+                guard let name = field.text(expecting: "the name of a cookie"), NameSyntax.isHTTPToken(name) else {
                     field.failExpecting("the name of a cookie")
                     return nil
                 }
@@ -125,7 +126,7 @@ extension Route.JWTAuth {
         return keyLocation == nil ? nil : tokens
     }
 
-    private static func readKeys(_ section: Section) -> Route.JWKSLocation? {
+    private static func readJWKSLocation(_ section: Section) -> Route.JWKSLocation? {
         if let url = section.field("jwks_url") {
             section.field("jwks_file")?.fail("jwks_file and jwks_url exclude each other; keep one")
             let text = url.urlReference(expecting: "a URL such as https://login.example.com/jwks.json") { text in
@@ -150,7 +151,7 @@ extension ConfigurationValue {
     func claimHeaders() -> [Route.HeaderLine] {
         namedEntries("header names and claims", limit: 64).compactMap { entry in
             if let problem = HeaderContext.request.validationError(of: entry.name) {
-                entry.failAtKey(problem)
+                entry.reportErrorAtKey(problem)
                 return nil
             }
             return entry.field.text(expecting: "the name of a claim, such as sub").map {

@@ -1,6 +1,6 @@
 extension BackendListEntry {
     /// The keys of a backend entry.
-    static let keys = ["address", "name"] + Pool.Backend.commonKeys
+    static let keys = ["address", "name"] + Pool.Backend.optionKeys
 
     /// Reads an element of a list of backends: an address, or a mapping; nil without a usable address.
     static func read(_ field: ConfigurationValue) -> Self? {
@@ -13,7 +13,7 @@ extension BackendListEntry {
     static func read(_ section: Section) -> Self? {
         let name = section.readOptional("name", readName)
         var shared = Self(name: "", address: .unix(""))
-        shared.readCommonKeys(section)
+        shared.readBackendOptions(section)
         guard let address = section.required("address", "where the backend listens, such as 10.0.1.10:8000"),
             let endpoint = address.endpoint(for: .connecting)
         else { return nil }
@@ -25,13 +25,13 @@ extension BackendListEntry {
     }
 
     /// Parses the backend settings that can also be set for a whole external list, such as `weight` and `zone`.
-    mutating func readCommonKeys(_ section: Section) {
+    mutating func readBackendOptions(_ section: Section) {
         weight = section.readOptional("weight") { $0.integer(in: 0...256) }
         maxConnections = section.readOptional("max_connections") {
             $0.integer(in: Pool.Backend.maxConnectionsRange)
         }
         zone = section.readOptional("zone") { $0.name() }
-        backup = section.readOptional("backup", Self.readBackup)
+        backup = section.readOptional("backup", Self.readBackupLevel)
         addresses = section.readOptional("addresses") { field in
             field.choice(of: Pool.AddressSelection.allCases.map(\.rawValue)).flatMap(Pool.AddressSelection.init)
         }
@@ -47,7 +47,7 @@ extension BackendListEntry {
     }
 
     /// Parses `backup` as a backup level; `true` means level 1.
-    private static func readBackup(_ field: ConfigurationValue) -> Int? {
+    private static func readBackupLevel(_ field: ConfigurationValue) -> Int? {
         if let truth = field.value.boolValue { return truth ? 1 : 0 }
         let range = 1...Pool.Backend.maxBackupLevel
         if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number }
@@ -59,7 +59,7 @@ extension BackendListEntry {
 extension Pool.Backend {
     static let maxConnectionsRange = 1...1_000_000
     /// The configuration keys valid for both a single backend and an external backend list.
-    static let commonKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
+    static let optionKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
 
     var isUnixSocket: Bool { if case .unix = address { true } else { false } }
 }

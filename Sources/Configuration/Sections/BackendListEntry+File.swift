@@ -14,15 +14,15 @@ extension BackendListEntry {
     ) throws(ConfigurationErrors) -> [Self] {
         if bytes.count <= maxSize, let list = parseAddressLines(of: bytes) { return list }
         let report = ValidationReport(file: file)
-        let source = report.addSource(named: file)
-        let list = tree(of: bytes, maxSize: maxSize, source: source, report: report).map { tree in
+        let source = report.addSourceFile(named: file)
+        let list = parseTree(of: bytes, maxSize: maxSize, source: source, report: report).map { tree in
             readList(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         }
         if let errors = report.finish() { throw errors }
         return list ?? []
     }
 
-    private static func tree(of bytes: [UInt8], maxSize: Int, source: Int, report: ValidationReport)
+    private static func parseTree(of bytes: [UInt8], maxSize: Int, source: Int, report: ValidationReport)
         -> ConfigurationTree?
     {
         guard bytes.count <= maxSize else {
@@ -32,7 +32,7 @@ extension BackendListEntry {
         do throws(SourceText.Problem) {
             let text = try SourceText.decoded(bytes)
             if let problem = SourceText.forbiddenCharacter(in: text) { throw problem }
-            report.setText(text, of: source)
+            report.setSourceText(text, of: source)
             return YAMLReader.tree(of: text, report: report, source: source)
         } catch {
             report.add(error.message, at: error.location)

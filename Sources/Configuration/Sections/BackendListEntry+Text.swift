@@ -1,6 +1,6 @@
 extension BackendListEntry {
     /// Serializes a list so that ``list(bytes:file:maxSize:)`` parses it back unchanged.
-    package static func text(of list: [Self]) -> [UInt8] {
+    package static func serializedYAML(of list: [Self]) -> [UInt8] {
         var text = ""
         for backend in list {
             text += "- {name: \(quoted(backend.name)), address: \(quoted(backend.address.text))"

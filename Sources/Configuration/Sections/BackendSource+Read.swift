@@ -28,7 +28,7 @@ extension Pool {
                 sources.append(source)
             case .backend(let backend):
                 backends.append(backend)
-                let identity = backend.address.identity ?? backend.name
+                let identity = backend.address.canonicalAddressKey ?? backend.name
                 if let other = addresses[identity] {
                     field.fail("\(other) has the same address; remove one, or add their weights")
                 } else if let other = names[backend.name] {
@@ -55,38 +55,40 @@ enum BackendEntry {
     case source(Pool.BackendSource)
 
     /// The keys that reference an external list.
-    private static let sourceKeys = ["srv", "file", "url"]
+    private static let externalListKeys = ["srv", "file", "url"]
 
     /// Parses an entry; reports an error and returns nil if it is invalid.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
-            return BackendListEntry.read(field).map { .backend($0.backend(.template)) }
+            return BackendListEntry.read(field).map { .backend($0.makeBackend(.template)) }
         }
         let keys = BackendListEntry.keys + ["srv", "file"] + Pool.RemoteList.keys
         guard let section = Section(field, keys: keys) else { return nil }
         let remote = Pool.RemoteList.read(section)
-        guard isSource(field) else { return BackendListEntry.read(section).map { .backend($0.backend(.template)) } }
-        let givenKeys = (["address"] + sourceKeys).filter { section.field($0) != nil }
+        guard isExternalList(field) else {
+            return BackendListEntry.read(section).map { .backend($0.makeBackend(.template)) }
+        }
+        let givenKeys = (["address"] + externalListKeys).filter { section.field($0) != nil }
         guard givenKeys.count == 1 else {
             field.fail("has \(givenKeys.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
         section.field("name")?.fail("does not apply to an external backend list; remove it")
         var defaults = BackendListEntry(name: "", address: .unix(""))
-        defaults.readCommonKeys(section)
+        defaults.readBackendOptions(section)
         let kind =
-            section.readOptional("srv", readService) ?? section.readOptional("file", readFile)
+            section.readOptional("srv", readSRVName) ?? section.readOptional("file", readFile)
             ?? remote.map(Pool.BackendSource.Kind.url)
-        return kind.map { .source(Pool.BackendSource(kind: $0, template: defaults.backend(.template))) }
+        return kind.map { .source(Pool.BackendSource(kind: $0, template: defaults.makeBackend(.template))) }
     }
 
     /// Whether an entry of `backends` references an external backend list.
-    static func isSource(_ field: ConfigurationValue) -> Bool {
+    static func isExternalList(_ field: ConfigurationValue) -> Bool {
         guard case .mapping(let entries) = field.value else { return false }
-        return entries.contains { sourceKeys.contains($0.key) }
+        return entries.contains { externalListKeys.contains($0.key) }
     }
 
-    private static func readService(_ field: ConfigurationValue) -> Pool.BackendSource.Kind? {
+    private static func readSRVName(_ field: ConfigurationValue) -> Pool.BackendSource.Kind? {
         let expected = "the name of SRV records, such as _http._tcp.app.example"
         guard let written = field.text(expecting: expected) else { return nil }
         let name = written.hasSuffix(".") ? String(written.dropLast()) : written

@@ -1,24 +1,24 @@
 extension BanRule {
     /// The kind of section that contains `ban`.
-    enum Owner {
+    enum ParentSection {
         case listener, route
         /// A listener with `protocol: tcp` or `udp`, which sees no requests.
         case layer4
     }
 
     private static let ruleLimit = 16
-    private static let listLimit = 256
-    private static let countingKeys = ["count", "within", "for", "max", "key"]
+    private static let maxListEntries = 256
+    private static let offenseCountingKeys = ["count", "within", "for", "max", "key"]
     private static let durationRange = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
 
     /// Reads `ban`: a rule, or a list of them.
-    static func readAll(_ section: Section, of owner: Owner) -> [Self] {
+    static func readAll(_ section: Section, of owner: ParentSection) -> [Self] {
         guard let field = section.field("ban") else { return [] }
         return field.list(of: "rules", limit: ruleLimit).compactMap { read($0, of: owner) }
     }
 
-    private static func read(_ field: ConfigurationValue, of owner: Owner) -> Self? {
-        let keys = ["counts", "paths"] + countingKeys + ["except"] + (owner == .route ? [] : ["lists"])
+    private static func read(_ field: ConfigurationValue, of owner: ParentSection) -> Self? {
+        let keys = ["counts", "paths"] + offenseCountingKeys + ["except"] + (owner == .route ? [] : ["lists"])
         guard let section = Section(field, keys: keys) else { return nil }
         var rule = Self()
         rule.except = section.field("except")?.addressRanges() ?? []
@@ -31,7 +31,9 @@ extension BanRule {
             for key in counted { key.fail("applies only to listeners with protocol: http; remove it") }
         }
         guard !counted.isEmpty else {
-            for key in countingKeys { section.field(key)?.fail("the rule counts no offenses; add 'counts' or 'paths'") }
+            for key in offenseCountingKeys {
+                section.field(key)?.fail("the rule counts no offenses; add 'counts' or 'paths'")
+            }
             _ = section.readOptional("key", Pool.HashKey.read)
             if field.mappingKeys == [] { field.fail("bans nobody; add 'counts', 'paths' or 'lists'") }
             return rule
@@ -43,9 +45,9 @@ extension BanRule {
     private mutating func readOffenseSettings(_ section: Section) {
         for field in section.field("counts")?.list(
             of: "refusals, failed_logins, requests and statuses",
-            limit: Self.listLimit
+            limit: Self.maxListEntries
         ) ?? [] {
-            if let range = field.value.scalar.flatMap(ResponseSettings.statuses) {
+            if let range = field.value.scalar.flatMap(ResponseSettings.parseStatusRange) {
                 statuses.append(range)
             } else if let offense = field.value.scalar.map(LegacyNames.resolve).flatMap(Offense.init) {
                 offenses.insert(offense)
@@ -53,7 +55,7 @@ extension BanRule {
                 field.failExpecting("refusals, failed_logins, requests, or a status 400 to 599 such as 404 or 4xx")
             }
         }
-        for field in section.field("paths")?.list(of: "paths", limit: Self.listLimit) ?? [] {
+        for field in section.field("paths")?.list(of: "paths", limit: Self.maxListEntries) ?? [] {
             guard let path = Route.Path.readMatchPath(field) else { continue }
             if path == "/" { field.fail("matches all paths; write 'counts: requests' to count them all") }
             paths.append(path)

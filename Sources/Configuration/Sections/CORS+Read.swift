@@ -1,23 +1,23 @@
 extension Route.CORS {
-    private static let listLimit = 256
+    private static let maxListEntries = 256
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["origins", "methods", "headers", "expose_headers", "credentials", "max_age"]
         guard let section = Section(field, keys: keys) else { return nil }
-        func names(_ key: String, _ what: String) -> [String] {
-            section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.httpToken() } ?? []
+        func readTokenList(_ key: String, _ what: String) -> [String] {
+            section.field(key)?.list(of: what, limit: maxListEntries).compactMap { $0.httpToken() } ?? []
         }
         let purpose = "the allowed origins, such as https://app.example.com, or \"*\" for all"
-        let list = section.required("origins", purpose)?.list(of: "origins", limit: listLimit) ?? []
+        let list = section.required("origins", purpose)?.list(of: "origins", limit: maxListEntries) ?? []
         let isOpen = list.contains { $0.value.scalar == "*" }
         if isOpen, list.count > 1 {
             section.field("origins")?.fail("\"*\" stands for all origins; leave the others out")
         }
         let cors = Self(
             origins: isOpen ? nil : list.compactMap(readOrigin),
-            methods: names("methods", "methods"),
-            headers: names("headers", "header names"),
-            exposedHeaders: names("expose_headers", "header names"),
+            methods: readTokenList("methods", "methods"),
+            headers: readTokenList("headers", "header names"),
+            exposedHeaders: readTokenList("expose_headers", "header names"),
             allowsCredentials: section.read("credentials", default: false) { $0.boolean() },
             maxAge: section.readOptional("max_age") { field in
                 guard let age = field.duration(in: .zero ... .seconds(7 * 86_400)) else { return nil }
@@ -41,7 +41,7 @@ extension Route.CORS {
         let expected = "an origin such as https://app.example.com, https://*.example.com or http://localhost:*"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
         let parts = text.split(separator: "://", maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2, NameSyntax.isToken(String(parts[0])), !parts[0].contains("*") else {
+        guard parts.count == 2, NameSyntax.isHTTPToken(String(parts[0])), !parts[0].contains("*") else {
             field.failExpecting(expected)
             return nil
         }
@@ -63,7 +63,7 @@ extension ConfigurationValue {
     /// Parses a method or header name.
     fileprivate func httpToken() -> String? {
         guard let text = text(expecting: "a name") else { return nil }
-        guard NameSyntax.isToken(text), !text.contains("*") else {
+        guard NameSyntax.isHTTPToken(text), !text.contains("*") else {
             failExpecting("a name of letters, digits and -", remedy: "leave the key out to allow all")
             return nil
         }

@@ -2,9 +2,9 @@ import Base
 
 extension Configuration.Cluster {
     /// The maximum number of seeds; a few are enough to find all members.
-    private static let joinLimit = 64
+    private static let maxSeeds = 64
     /// The allowed gossip intervals; shorter ones waste packets, and longer ones make in-flight counts stale.
-    private static let intervalRange = Duration.milliseconds(20)...Duration.seconds(1)
+    private static let gossipIntervalRange = Duration.milliseconds(20)...Duration.seconds(1)
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["name", "address", "advertise", "join", "key_file", "insecure", "gossip_interval", "join_timeout"]
@@ -12,11 +12,11 @@ extension Configuration.Cluster {
         var cluster = Self.defaults
         cluster.name = section.read("name", default: cluster.name) { $0.name() }
         cluster.address = section.read("address", default: cluster.address) { $0.endpoint(for: .gossip) }
-        cluster.advertise = section.readOptional("advertise", readAdvertised)
-        cluster.join = section.field("join").map(readMembers) ?? cluster.join
+        cluster.advertise = section.readOptional("advertise", readAdvertisedAddress)
+        cluster.join = section.field("join").map(readSeeds) ?? cluster.join
         cluster.security = readSecurity(section) ?? cluster.security
         cluster.gossipInterval = section.read("gossip_interval", default: cluster.gossipInterval) {
-            $0.duration(in: intervalRange)
+            $0.duration(in: gossipIntervalRange)
         }
         cluster.joinTimeout = section.read("join_timeout", default: cluster.joinTimeout) {
             $0.duration(in: Duration.zero...Duration.seconds(600))
@@ -24,7 +24,7 @@ extension Configuration.Cluster {
         return cluster
     }
 
-    private static func readAdvertised(_ field: ConfigurationValue) -> Endpoint? {
+    private static func readAdvertisedAddress(_ field: ConfigurationValue) -> Endpoint? {
         guard let endpoint = field.endpoint(for: .advertising) else { return nil }
         guard case .ip(let text, _) = endpoint, let literal = ScopedAddress(text), !literal.address.isWildcard
         else {
@@ -36,11 +36,11 @@ extension Configuration.Cluster {
         return endpoint
     }
 
-    private static func readMembers(_ list: ConfigurationValue) -> [Endpoint] {
+    private static func readSeeds(_ list: ConfigurationValue) -> [Endpoint] {
         var owners: [String: String] = [:]
-        return list.list(of: "members", limit: joinLimit).compactMap { field in
+        return list.list(of: "members", limit: maxSeeds).compactMap { field in
             guard let endpoint = field.endpoint(for: .joining) else { return nil }
-            let identity = endpoint.identity ?? endpoint.text
+            let identity = endpoint.canonicalAddressKey ?? endpoint.text
             if let other = owners[identity] {
                 field.fail("\(other) is the same member; remove one")
             }

@@ -4,18 +4,18 @@ extension Configuration {
     /// The maximum number of pools in the file.
     static let poolLimit = 4_096
     /// The top-level keys; includes are already merged when the tree is parsed.
-    private static let sections = [
+    private static let topLevelKeys = [
         "node", "cluster", "listeners", "pools", "health", "admin", "metrics", "drain", "log", "resolver",
         "certificates", "traces", "maps", "docker", "kubernetes", "rollout", "include",
     ]
 
     /// Parses the whole file; nil if its root is not a mapping.
     static func read(_ root: ConfigurationValue) -> Configuration? {
-        guard let section = Section(root, keys: sections) else { return nil }
+        guard let section = Section(root, keys: topLevelKeys) else { return nil }
         root.report.mapNames = section.field("maps")?.mappingKeys ?? []
         root.report.sourcesByListener = FragmentSource.sourcesByListener(in: section)
         var pools = readPools(section)
-        let listeners = readListeners(section, pools: PoolNames(section.field("pools"), pools: pools))
+        let listeners = readListeners(section, pools: PoolNameResolver(section.field("pools"), pools: pools))
         requirePools(section, for: listeners.map(\.listener))
         pools.markTCPPools(of: listeners.map(\.listener))
         let written = section.field("admin").map(AdminSection.init)
@@ -56,7 +56,7 @@ extension Configuration {
             node: section.read("node", default: .defaults, NodeSettings.read),
             cluster: cluster,
             listeners: listeners.map {
-                $0.listener.servingACMEChallenges(certificates != nil).traced(by: traces)
+                $0.listener.servingACMEChallenges(certificates != nil).inheritingTraceSampling(by: traces)
             },
             pools: ChunkedList(pools),
             health: health,
@@ -111,7 +111,7 @@ extension Configuration {
         _ = section.required("pools", "name at least one pool and its backends")
     }
 
-    private static func readListeners(_ section: Section, pools: PoolNames) -> [(
+    private static func readListeners(_ section: Section, pools: PoolNameResolver) -> [(
         listener: Listener, field: ConfigurationValue
     )] {
         let purpose = "name at least one listener and its address"

@@ -17,14 +17,14 @@ extension Pool.HashKey {
             return section.readOptional("header") { readName($0).map { .header($0.lowercased()) } }
                 ?? section.readOptional("cookie") { readName($0).map(Self.cookie) }
         default:
-            field.failExpecting(expected, remedy: field.value.scalar.flatMap(field.remedyForName))
+            field.failExpecting(expected, remedy: field.value.scalar.flatMap(field.variableSyntaxHint))
             return nil
         }
     }
 
     private static func readName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a name") else { return nil }
-        guard NameSyntax.isToken(name) else {
+        guard NameSyntax.isHTTPToken(name) else {
             field.failExpecting("a name of letters, digits and -")
             return nil
         }

@@ -1,12 +1,12 @@
 extension Route.HeaderChanges {
-    fileprivate static let nameLimit = 64
+    fileprivate static let maxHeaderNames = 64
 
     static func read(_ field: ConfigurationValue, for direction: HeaderContext) -> Self? {
         guard let section = Section(field, keys: ["set", "add", "remove"]) else { return nil }
         var changes = Self()
         changes.set = section.read("set", default: []) { $0.headerLines(for: direction) }
         changes.add = section.read("add", default: []) { $0.headerLines(for: direction) }
-        let list = section.field("remove")?.list(of: "header names", limit: nameLimit) ?? []
+        let list = section.field("remove")?.list(of: "header names", limit: maxHeaderNames) ?? []
         let written = Set((changes.set + changes.add).map { $0.name.lowercased() })
         changes.remove = list.compactMap { field in
             guard let name = field.text(expecting: "a header name") else { return nil }
@@ -48,7 +48,7 @@ enum HeaderContext {
 
     /// The error message for an invalid or reserved header name; nil if it may be changed.
     func validationError(of name: String) -> String? {
-        guard NameSyntax.isToken(name) else {
+        guard NameSyntax.isHTTPToken(name) else {
             return "\(DiagnosticText.quoted(name)) is not a valid header name; use letters, digits and -"
         }
         let lower = name.lowercased()
@@ -77,13 +77,14 @@ extension ConfigurationValue {
     /// Parses a mapping of header names to one or more values.
     func headerLines(for direction: HeaderContext) -> [Route.HeaderLine]? {
         var seen: Set<String> = []
-        let lines = namedEntries("header names and values", limit: Route.HeaderChanges.nameLimit).flatMap { entry in
+        let lines = namedEntries("header names and values", limit: Route.HeaderChanges.maxHeaderNames).flatMap {
+            entry in
             if let problem = direction.validationError(of: entry.name) {
-                entry.failAtKey(problem)
+                entry.reportErrorAtKey(problem)
                 return [Route.HeaderLine]()
             }
             guard seen.insert(entry.name.lowercased()).inserted else {
-                entry.failAtKey("the name is given twice, ignoring case; keep one, with a list of values")
+                entry.reportErrorAtKey("the name is given twice, ignoring case; keep one, with a list of values")
                 return []
             }
             return entry.field.list(of: "values", limit: Self.maxValuesPerHeader).compactMap { field in

@@ -2,23 +2,23 @@
 
 extension HealthCheck {
     /// The allowed size of `send` and `expect`, which avoids IP fragmentation.
-    private static let bytesRange = 1...1_024
+    private static let payloadSizeRange = 1...1_024
 
     /// Parses `send` and `expect` for a UDP check.
     static func readUDP(_ section: Section) -> Kind {
-        let send = section.required("send", "the datagram to send").flatMap(readBytes)
-        return .udp(send: send ?? [], expect: section.readOptional("expect", readBytes) ?? [])
+        let send = section.required("send", "the datagram to send").flatMap(readPayload)
+        return .udp(send: send ?? [], expect: section.readOptional("expect", readPayload) ?? [])
     }
 
     /// Reports `send` or `expect` on a health check type that does not support it.
     static func rejectPayloadKey(_ section: Section, key: String, types: String) {
         guard let field = section.field(key) else { return }
-        _ = readBytes(field)
+        _ = readPayload(field)
         field.fail("applies only to checks of type \(types); remove it or change 'type'")
     }
 
     /// Parses text, or `{hex: DIGITS}` for binary data.
-    static func readBytes(_ field: ConfigurationValue) -> [UInt8]? {
+    static func readPayload(_ field: ConfigurationValue) -> [UInt8]? {
         let bytes: [UInt8]?
         if case .mapping = field.value {
             bytes = Section(field, keys: ["hex"])?.required("hex", "such as \"0a 1b\"").flatMap(readHex)
@@ -26,8 +26,8 @@ extension HealthCheck {
             bytes = field.secretText(expecting: "text, or {hex: DIGITS}").map { Array($0.utf8) }
         }
         guard let bytes else { return nil }
-        guard bytesRange.contains(bytes.count) else {
-            field.fail("must be 1 to \(bytesRange.upperBound) bytes long, got \(bytes.count)")
+        guard payloadSizeRange.contains(bytes.count) else {
+            field.fail("must be 1 to \(payloadSizeRange.upperBound) bytes long, got \(bytes.count)")
             return nil
         }
         return bytes

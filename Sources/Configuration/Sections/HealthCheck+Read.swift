@@ -8,7 +8,7 @@ extension HealthCheck {
         guard let section = Section(field, keys: keys) else { return nil }
         var check = HealthCheck.defaults
         let type = section.read("type", default: "http") { $0.choice(of: ["http", "tcp", "udp", "grpc"]) }
-        let service = section.readOptional("service", readService)
+        let service = section.readOptional("service", readGRPCServiceName)
         switch type {
         case "tcp": check.kind = readTCP(section)
         case "udp": check.kind = readUDP(section)
@@ -36,7 +36,7 @@ extension HealthCheck {
     }
 
     /// Parses a gRPC service name.
-    private static func readService(_ field: ConfigurationValue) -> String? {
+    private static func readGRPCServiceName(_ field: ConfigurationValue) -> String? {
         let expected = "a service such as shop.Orders"
         guard let service = field.text(expecting: expected) else { return nil }
         guard NameSyntax.isVisibleASCII(service), service.utf8.count <= 256 else {
@@ -48,8 +48,8 @@ extension HealthCheck {
 
     /// Reads `send` and `expect`; `send` needs an `expect`.
     private static func readTCP(_ section: Section) -> Kind {
-        let send = section.readOptional("send", readBytes)
-        guard let expect = section.readOptional("expect", readBytes) else {
+        let send = section.readOptional("send", readPayload)
+        guard let expect = section.readOptional("expect", readPayload) else {
             if let field = section.field("send"), section.field("expect") == nil {
                 field.fail("requires 'expect', the response of a healthy backend")
             }

@@ -14,7 +14,7 @@ extension HealthCheck {
         if let field = section.field("expected_statuses") {
             request.expectedStatuses = field.list(of: "statuses", limit: 500).compactMap { readStatuses($0) }
         }
-        request.expected = section.readOptional("expect", readContent)
+        request.expected = section.readOptional("expect", readExpectedBody)
         if request.method == "HEAD" {
             section.field("expect")?.fail("a response to HEAD has no body; remove it or change 'method'")
         }
@@ -24,7 +24,7 @@ extension HealthCheck {
     private static func readMethod(_ field: ConfigurationValue) -> String? {
         let expected = "a method such as GET or HEAD"
         guard let method = field.text(expecting: expected) else { return nil }
-        guard NameSyntax.isToken(method), method.utf8.count <= 32, method != "CONNECT" else {
+        guard NameSyntax.isHTTPToken(method), method.utf8.count <= 32, method != "CONNECT" else {
             field.failExpecting(expected)
             return nil
         }
@@ -36,14 +36,14 @@ extension HealthCheck {
     }
 
     /// Parses the expected response body: a string, or a mapping with `hex` or `regex`.
-    private static func readContent(_ field: ConfigurationValue) -> Content? {
-        guard case .mapping(let entries) = field.value else { return readBytes(field).map(Content.bytes) }
+    private static func readExpectedBody(_ field: ConfigurationValue) -> Content? {
+        guard case .mapping(let entries) = field.value else { return readPayload(field).map(Content.bytes) }
         guard let section = Section(field, keys: ["hex", "regex"]) else { return nil }
         guard entries.count == 1 else {
             field.fail("must have exactly one of hex and regex")
             return nil
         }
-        guard let expression = section.field("regex") else { return readBytes(field).map(Content.bytes) }
+        guard let expression = section.field("regex") else { return readPayload(field).map(Content.bytes) }
         return expression.regex().map(Content.regex)
     }
 
@@ -61,7 +61,7 @@ extension HealthCheck {
     private static func readHost(_ field: ConfigurationValue) -> String? {
         let expected = "a host such as app.example or app.example:8000"
         guard let host = field.text(expecting: expected) else { return nil }
-        if NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting)).map(\.isNetwork) == true {
+        if NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting)).map(\.isNetworkAddress) == true {
             return host
         }
         if host.hasPrefix("["), host.hasSuffix("]"), ScopedAddress(v6: host.dropFirst().dropLast()) != nil {
@@ -90,7 +90,7 @@ extension HealthCheck {
 }
 
 extension Endpoint {
-    fileprivate var isNetwork: Bool {
+    fileprivate var isNetworkAddress: Bool {
         if case .unix = self { false } else { true }
     }
 }

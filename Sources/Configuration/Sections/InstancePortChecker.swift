@@ -2,7 +2,7 @@
 ///
 /// The cluster, admin and metrics ports increase by one per instance; all others are fixed.
 struct InstancePortChecker {
-    private struct Claim {
+    private struct PortClaim {
         var key: String
         var endpoint: Endpoint
         /// The configured value; nil for a default address.
@@ -10,7 +10,7 @@ struct InstancePortChecker {
         /// Whether the port increases with the instance number.
         var isPerInstance = false
         /// Whether instances can share the port, as with systemd sockets and UDP.
-        var isShared = false
+        var isSharedByInstances = false
         var isSystemdSocket = false
         /// Whether only UDP is bound.
         var isUDP = false
@@ -30,7 +30,7 @@ struct InstancePortChecker {
 
     private let host: HostInfo
     private let root: ConfigurationValue
-    private var claims: [Claim] = []
+    private var claims: [PortClaim] = []
 
     init(
         _ section: Section,
@@ -55,16 +55,18 @@ struct InstancePortChecker {
             self.add(socket: health.socket, or: health.address, isUDP: false, of: field)
         }
         if section.field("admin") == nil {
-            self.claims.append(Claim(key: "admin.address", endpoint: Configuration.adminDefault, isPerInstance: true))
+            self.claims.append(
+                PortClaim(key: "admin.address", endpoint: Configuration.adminDefault, isPerInstance: true)
+            )
         }
         for (endpoint, field) in adminAddresses {
-            self.claims.append(Claim(key: field.path, endpoint: endpoint, field: field, isPerInstance: true))
+            self.claims.append(PortClaim(key: field.path, endpoint: endpoint, field: field, isPerInstance: true))
         }
         if let cluster {
             let field =
                 AddressConflictChecker.configuredValue("address", of: section.field("cluster"))
                 ?? section.field("cluster")
-            let claim = Claim(
+            let claim = PortClaim(
                 key: "cluster.address",
                 endpoint: cluster,
                 field: field,
@@ -78,13 +80,13 @@ struct InstancePortChecker {
     /// Reports each address that two instances would both bind.
     func check() {
         for claim in self.claims {
-            if claim.isPerInstance { self.checkPerInstance(claim) } else { self.checkFixedPort(claim) }
+            if claim.isPerInstance { self.checkPerInstancePort(claim) } else { self.checkFixedPort(claim) }
             self.checkBindable(claim)
         }
     }
 
     /// Reports an address that cannot be bound, for example because another program uses it.
-    private func checkBindable(_ claim: Claim) {
+    private func checkBindable(_ claim: PortClaim) {
         guard case .ip(let host, let first) = claim.endpoint, first > 0 else { return }
         let uses: [HostInfo.AddressUse] =
             claim.isSystemdSocket ? [.systemd] : claim.usesTCPAndUDP ? [.tcp, .udp] : claim.isUDP ? [.udp] : [.tcp]
@@ -97,8 +99,10 @@ struct InstancePortChecker {
         }
     }
 
-    private func checkFixedPort(_ claim: Claim) {
-        guard self.host.instanceCount > 1, !claim.isShared, claim.port != nil || claim.isUnixSocket else { return }
+    private func checkFixedPort(_ claim: PortClaim) {
+        guard self.host.instanceCount > 1, !claim.isSharedByInstances, claim.port != nil || claim.isUnixSocket else {
+            return
+        }
         self.report(
             "instances 1 to \(self.host.instanceCount) would all listen on \(claim.endpoint.text), which only one can; let "
                 + "systemd hold it: /usr/libexec/apus/hold-port NAME \(claim.endpoint.text)",
@@ -106,14 +110,14 @@ struct InstancePortChecker {
         )
     }
 
-    private func checkPerInstance(_ claim: Claim) {
+    private func checkPerInstancePort(_ claim: PortClaim) {
         guard let first = claim.port else { return }
         for other in self.claims where other.overlaps(claim) {
             guard let port = other.port else { continue }
             let instance = port - first + 1
             // ``AddressConflictChecker`` already reports conflicts within one instance, except those with systemd
             // sockets.
-            guard (other.isShared && !other.isUDP ? 1 : 2)...max(2, self.host.instanceCount) ~= instance,
+            guard (other.isSharedByInstances && !other.isUDP ? 1 : 2)...max(2, self.host.instanceCount) ~= instance,
                 instance <= self.host.instanceCount
             else { continue }
             self.report(
@@ -140,16 +144,16 @@ struct InstancePortChecker {
     ) {
         // Fall back to the address if this host lacks the socket.
         let held = socket.flatMap { self.host.isInstanceCountDetected && self.host.sockets[$0] == nil ? nil : $0 }
-        guard let socket = held ?? (isUDP ? nil : self.host.socket(at: address)) else {
+        guard let socket = held ?? (isUDP ? nil : self.host.systemdSocketName(at: address)) else {
             guard let address, let written = AddressConflictChecker.configuredValue("address", of: field) else {
                 return
             }
             self.claims.append(
-                Claim(
+                PortClaim(
                     key: written.path,
                     endpoint: address,
                     field: written,
-                    isShared: isUDP,
+                    isSharedByInstances: isUDP,
                     isUDP: isUDP,
                     usesTCPAndUDP: usesTCPAndUDP
                 )
@@ -163,7 +167,13 @@ struct InstancePortChecker {
         guard !isUDP, let written = key else { return }
         for endpoint in self.host.sockets[socket] ?? [] {
             self.claims.append(
-                Claim(key: written.path, endpoint: endpoint, field: written, isShared: true, isSystemdSocket: true)
+                PortClaim(
+                    key: written.path,
+                    endpoint: endpoint,
+                    field: written,
+                    isSharedByInstances: true,
+                    isSystemdSocket: true
+                )
             )
         }
     }

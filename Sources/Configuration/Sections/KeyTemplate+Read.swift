@@ -2,7 +2,7 @@
 
 extension ConfigurationValue {
     /// The maximum number of variables per template, since each may expand to a long request value.
-    private static let templateValueLimit = 64
+    private static let maxTemplateVariables = 64
 
     /// Validates a template for a hash, map or rate limit key, rejecting capture groups and `${request_id}`.
     func keyTemplate(_ text: String) -> String? {
@@ -21,13 +21,17 @@ extension ConfigurationValue {
     /// Reports unknown variables, and too many variables.
     func checkVariables(in template: Template) {
         for name in template.unknownNames {
-            let hint = report.hint(for: name, among: Template.names.map(\.name), otherwise: Template.variableListHint)
+            let hint = report.hint(
+                for: name,
+                among: Template.simpleVariables.map(\.name),
+                otherwise: Template.variableListHint
+            )
             fail("\(DiagnosticText.quoted("${\(name)}")) is not a known variable\(hint)")
         }
         checkMaps(in: template)
         let count = template.parts.count { if case .text = $0 { false } else { true } }
-        if count > Self.templateValueLimit {
-            fail("must have at most \(Self.templateValueLimit) variables, got \(count)")
+        if count > Self.maxTemplateVariables {
+            fail("must have at most \(Self.maxTemplateVariables) variables, got \(count)")
         }
     }
 
@@ -39,7 +43,7 @@ extension ConfigurationValue {
     }
 
     /// Suggests a fix for a variable written without `${}` or in another proxy's syntax.
-    func remedyForName(_ text: String) -> String? {
+    func variableSyntaxHint(_ text: String) -> String? {
         if Template("${\(text)}").hasVariables { return #"write "${\#(text)}""# }
         let foreign = VariableSynonyms.find(in: text, hasGroups: false).first
         return foreign.map { "write ${\($0.name)} for \(DiagnosticText.sanitized($0.written))" }
@@ -52,7 +56,7 @@ extension ConfigurationValue {
         guard case .mapping(let entries) = value else { return }
         for entry in entries where !report.mapNames.contains(entry.key) {
             let message = unknownMapMessage(entry.key)
-            report.add(message, path: DiagnosticText.path(path, key: entry.key), at: entry.keyLocation)
+            report.add(message, path: DiagnosticText.keyPath(path, key: entry.key), at: entry.keyLocation)
         }
     }
 

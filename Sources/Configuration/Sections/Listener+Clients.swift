@@ -21,7 +21,7 @@ extension ConfigurationValue {
     fileprivate func viaName() -> String? {
         let expected = "a name for this node, such as apus"
         guard let text = text(expecting: expected) else { return nil }
-        guard text.utf8.count <= 128, NameSyntax.isToken(text.filter { !":[]".contains($0) }) else {
+        guard text.utf8.count <= 128, NameSyntax.isHTTPToken(text.filter { !":[]".contains($0) }) else {
             failExpecting(expected, remedy: "use letters, digits, - and .")
             return nil
         }

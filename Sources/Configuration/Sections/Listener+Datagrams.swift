@@ -5,11 +5,11 @@ extension Listener {
     private static let datagramRouteLimit = 256
 
     /// Parses a listener with `protocol: udp`; nil if it has no usable address.
-    static func readUDP(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
+    static func readUDP(_ name: String, _ section: Section, pools: PoolNameResolver) -> Listener? {
         let none =
             ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"]
             + downstreamProxyKeys
-            + ResponseSettings.keys + AccessSettings.names
+            + ResponseSettings.keys + AccessSettings.configurationKeys
         for key in none {
             section.field(key)?.fail("is not supported with protocol: udp; remove it")
         }
@@ -42,7 +42,7 @@ extension Listener {
     }
 
     /// Parses routes, which can match only the client address; `pool` is a catch-all route.
-    private static func readDatagramRoutes(_ section: Section, pools: PoolNames) -> [Route] {
+    private static func readDatagramRoutes(_ section: Section, pools: PoolNameResolver) -> [Route] {
         guard let list = section.field("routes") else {
             let pool = section.required("pool", "where the datagrams go, unless there are routes")
             return pool.flatMap { readPool($0, pools: pools) }.map { [Route(match: Route.Match(), pool: $0)] } ?? []
@@ -66,7 +66,7 @@ extension Listener {
     }
 
     /// Returns the index of the named pool, and reports settings that UDP does not support.
-    private static func readPool(_ field: ConfigurationValue, pools: PoolNames) -> Int? {
+    private static func readPool(_ field: ConfigurationValue, pools: PoolNameResolver) -> Int? {
         guard let index = pools.index(field) else { return nil }
         guard pools.pools.indices.contains(index) else { return index }
         let pool = pools.pools[index]
@@ -89,14 +89,14 @@ extension Listener {
 }
 
 extension Listener.Sessions {
-    private static let limitRange = 1...1_000_000
-    private static let responsesRange = 0...100
+    private static let sessionLimitRange = 1...1_000_000
+    private static let responseCountRange = 0...100
 
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["limit", "responses"]) else { return nil }
         return Self(
-            limit: section.read("limit", default: defaults.limit) { $0.integer(in: limitRange) },
-            responses: section.readOptional("responses") { $0.integer(in: responsesRange) }
+            limit: section.read("limit", default: defaults.limit) { $0.integer(in: sessionLimitRange) },
+            responses: section.readOptional("responses") { $0.integer(in: responseCountRange) }
         )
     }
 

@@ -3,9 +3,9 @@ extension Listener {
     package static let routeLimit = 4_096
 
     /// Reads an entry of `listeners`; nil when it has no usable address.
-    static func read(_ entry: NamedConfigurationValue, pools: PoolNames) -> Listener? {
-        if !NameSyntax.isName(entry.name) {
-            entry.failAtKey("a listener's name must be \(NameSyntax.nameRule)")
+    static func read(_ entry: NamedConfigurationValue, pools: PoolNameResolver) -> Listener? {
+        if !NameSyntax.isValidName(entry.name) {
+            entry.reportErrorAtKey("a listener's name must be \(NameSyntax.nameRule)")
         }
         let keys =
             [
@@ -13,7 +13,7 @@ extension Listener {
                 "upgrades",
                 "sessions", "traces", "accept_from", "ban",
             ]
-            + downstreamProxyKeys + limitKeys + ResponseSettings.keys + AccessSettings.names
+            + downstreamProxyKeys + limitKeys + ResponseSettings.keys + AccessSettings.configurationKeys
         guard let section = Section(entry.field, keys: keys) else { return nil }
         let kind = section.readOptional("protocol") { $0.choice(of: ["http", "tcp", "udp"]) }
         if kind != "udp" { Sessions.rejectIfPresent(section) }
@@ -30,7 +30,9 @@ extension Listener {
         return listener
     }
 
-    private static func readHTTP(_ entry: NamedConfigurationValue, _ section: Section, pools: PoolNames) -> Listener? {
+    private static func readHTTP(_ entry: NamedConfigurationValue, _ section: Section, pools: PoolNameResolver)
+        -> Listener?
+    {
         let access = AccessSettings(section, pools: pools)
         let sources = entry.field.report.sourcesByListener[entry.name] ?? []
         let routes = readRoutes(section, pools: pools, access: access, acceptsDynamicRoutes: !sources.isEmpty)
@@ -54,7 +56,7 @@ extension Listener {
                 "alpn is for listeners with protocol: tcp; remove it, and set http2: false for HTTP/1.1 only"
             )
         }
-        listener.upgrades = section.read("upgrades", default: listener.upgrades) { $0.upgrades() }
+        listener.upgrades = section.read("upgrades", default: listener.upgrades) { $0.readUpgradeProtocols() }
         listener.readDownstreamProxies(section)
         listener.readHTTP3(section)
         listener.readLimits(section)
@@ -78,7 +80,7 @@ extension Listener {
             )
         }
         let host = field.report.host
-        if let name = self.socket ?? host.socket(at: self.address), host.sockets[name] != nil,
+        if let name = self.socket ?? host.systemdSocketName(at: self.address), host.sockets[name] != nil,
             host.datagramSockets?.contains(name) == false
         {
             field.fail(
@@ -92,7 +94,7 @@ extension Listener {
     /// Parses `pool` or `routes`; a listener that accepts dynamic routes needs neither.
     private static func readRoutes(
         _ section: Section,
-        pools: PoolNames,
+        pools: PoolNameResolver,
         access: AccessSettings,
         acceptsDynamicRoutes: Bool
     ) -> [Route] {
@@ -113,7 +115,9 @@ extension Listener {
         }
     }
 
-    private static func readRoutes(_ list: ConfigurationValue, pools: PoolNames, access: AccessSettings) -> [Route] {
+    private static func readRoutes(_ list: ConfigurationValue, pools: PoolNameResolver, access: AccessSettings)
+        -> [Route]
+    {
         var routes: [Route] = []
         var catchAll: String?
         for field in list.list(of: "routes", limit: routeLimit) {
@@ -136,7 +140,7 @@ extension Section {
         let socket = readOptional("socket") { (field) -> String? in
             let expected = "the FileDescriptorName= of a socket unit, such as http"
             guard let name = field.text(expecting: expected) else { return nil }
-            guard NameSyntax.isName(name) else {
+            guard NameSyntax.isValidName(name) else {
                 field.failExpecting(expected)
                 return nil
             }

@@ -5,16 +5,16 @@ extension Listener {
     private static let streamRouteLimit = 4_096
 
     /// Parses a listener with `protocol: tcp`; nil if it has no usable address.
-    static func readTCP(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
+    static func readTCP(_ name: String, _ section: Section, pools: PoolNameResolver) -> Listener? {
         let others = [
             "limits", "trusted_proxies", "trusted_headers", "via", "http2", "http3", "upgrades", "max_requests",
             "traces",
         ]
-        for key in others + ResponseSettings.keys + AccessSettings.names {
+        for key in others + ResponseSettings.keys + AccessSettings.configurationKeys {
             section.field(key)?.fail("applies only to listeners with protocol: http; remove it")
         }
         let routes = readStreamRoutes(section, pools: pools)
-        let timeouts = section.read("timeouts", default: .streams, Timeouts.readTCP)
+        let timeouts = section.read("timeouts", default: .tcpDefaults, Timeouts.readTCP)
         var tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.names)) }
         if tls?.hsts != nil {
             section.field("tls")?.fail("hsts is for listeners with protocol: http; remove it")
@@ -38,7 +38,7 @@ extension Listener {
         return listener
     }
 
-    private static func readStreamRoutes(_ section: Section, pools: PoolNames) -> [StreamRoute] {
+    private static func readStreamRoutes(_ section: Section, pools: PoolNameResolver) -> [StreamRoute] {
         if let pool = section.field("pool") {
             if section.field("routes") != nil {
                 pool.fail("pool and routes exclude each other; make the pool the last of the routes")
@@ -68,7 +68,7 @@ extension StreamRoute {
     private static let conditionLimit = 256
 
     /// Parses a TCP route, and returns whether it is a catch-all.
-    static func read(_ field: ConfigurationValue, pools: PoolNames) -> (route: Self, isCatchAll: Bool)? {
+    static func read(_ field: ConfigurationValue, pools: PoolNameResolver) -> (route: Self, isCatchAll: Bool)? {
         guard let section = Section(field, keys: ["match", "pool"]),
             let pool = section.required("pool", "the route's target")
         else { return nil }
@@ -82,14 +82,14 @@ extension StreamRoute {
         let names = conditions.field("sni")?.list(of: "names", limit: conditionLimit)
         let protocols = conditions.field("alpn")?.list(of: "protocols", limit: conditionLimit)
         route.names = (names ?? []).compactMap(Route.Host.read)
-        route.protocols = (protocols ?? []).compactMap(readProtocol)
+        route.protocols = (protocols ?? []).compactMap(readALPNProtocol)
         route.isSecure = conditions.readOptional("tls") { $0.boolean() }
         route.client = conditions.readOptional("client", Route.Client.read)
         return (route, entries.isEmpty)
     }
 
     /// Parses an ALPN protocol name of 1 to 255 bytes (RFC 7301 section 3.1).
-    static func readProtocol(_ field: ConfigurationValue) -> String? {
+    static func readALPNProtocol(_ field: ConfigurationValue) -> String? {
         let expected = "a protocol such as h2 or http/1.1"
         guard let text = field.text(expecting: expected) else { return nil }
         guard (1...255).contains(text.utf8.count), NameSyntax.isVisibleASCII(text) else {
@@ -104,7 +104,7 @@ extension Listener.Timeouts {
     /// Parses the timeouts of a TCP listener.
     fileprivate static func readTCP(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["head", "idle"]) else { return nil }
-        var timeouts = streams
+        var timeouts = tcpDefaults
         timeouts.head = section.read("head", default: timeouts.head) { $0.duration(in: .timeouts) }
         timeouts.idle = section.read("idle", default: timeouts.idle) { $0.duration(in: .timeouts) }
         return timeouts

@@ -70,7 +70,7 @@ extension Configuration.Log.AccessFormat {
             let near = NameSuggestion.closest(text, among: ["json", "combined"]).map {
                 "did you mean \(DiagnosticText.quoted($0))?"
             }
-            field.failExpecting(expected, remedy: foreign.first.map(Self.hint) ?? near)
+            field.failExpecting(expected, remedy: foreign.first.map(Self.variableSyntaxHint) ?? near)
             return nil
         }
         guard text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F || $0 == UInt8(ascii: "\t") }) else {
@@ -78,18 +78,20 @@ extension Configuration.Log.AccessFormat {
             return nil
         }
         for variable in foreign {
-            field.warn("\(DiagnosticText.quoted(variable.written)) is taken literally; \(Self.hint(variable))")
+            field.warn(
+                "\(DiagnosticText.quoted(variable.written)) is taken literally; \(Self.variableSyntaxHint(variable))"
+            )
         }
         let template = Template(text, isForLog: true)
         return isValid(template, at: field) ? .template(template) : nil
     }
 
-    private static func hint(_ variable: (written: String, name: String)) -> String {
+    private static func variableSyntaxHint(_ variable: (written: String, name: String)) -> String {
         "write ${\(variable.name)} for \(DiagnosticText.sanitized(variable.written))"
     }
 
     private static func isValid(_ template: Template, at field: ConfigurationValue) -> Bool {
-        let names = Template.LogVariable.allCases.map(\.rawValue) + Template.names.map(\.name)
+        let names = Template.LogVariable.allCases.map(\.rawValue) + Template.simpleVariables.map(\.name)
         for name in template.unknownNames {
             let near = NameSuggestion.closest(name, among: names).map { "did you mean \(DiagnosticText.quoted($0))?" }
             let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
@@ -109,7 +111,7 @@ extension Configuration.Log.AccessFormat {
 
 /// Maps nginx `log_format` variables to their Apus equivalents.
 private enum NginxLogVariables {
-    private static let names = [
+    private static let apusNamesByNginxName = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
         "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
         "body_bytes_sent": "bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
@@ -120,7 +122,7 @@ private enum NginxLogVariables {
     /// Finds other proxies' variables in a log format and returns each with its Apus name.
     static func find(in text: String) -> [(written: String, name: String)] {
         let own = text.matches(of: #/\$([a-z0-9_]+)/#).compactMap { match -> (String, String)? in
-            names[String(match.output.1)].map { (String(match.output.0), $0) }
+            apusNamesByNginxName[String(match.output.1)].map { (String(match.output.0), $0) }
         }
         let others = VariableSynonyms.find(in: text, hasGroups: false)
         return own + others.filter { other in !own.contains { $0.0 == other.written } }

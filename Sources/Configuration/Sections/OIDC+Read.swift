@@ -1,15 +1,15 @@
 extension Route.OIDC {
-    private static let clientKeys = [
+    private static let clientSettingNames = [
         "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "post_logout_url",
     ]
 
     /// Parses `openid`; a route without its own OIDC client inherits `outer`, the listener's settings, and may override
     /// its rules.
     static func read(_ field: ConfigurationValue, within outer: Self?) -> Self? {
-        guard let section = Section(field, keys: clientKeys + ["allow", "groups_claim", "claim_headers"]) else {
+        guard let section = Section(field, keys: clientSettingNames + ["allow", "groups_claim", "claim_headers"]) else {
             return nil
         }
-        let hasOwnClient = outer == nil || clientKeys.contains { section.field($0) != nil }
+        let hasOwnClient = outer == nil || clientSettingNames.contains { section.field($0) != nil }
         var settings = hasOwnClient ? readClient(section).map { Self(client: $0) } : outer
         let allowed = section.field("allow")?.list(of: "conditions", limit: 64).compactMap(AllowRule.read)
         let groupsClaim = section.readOptional("groups_claim") {
@@ -60,7 +60,7 @@ extension Route.OIDC {
         guard let url = field.webURL(expecting: "the URL of a provider, such as https://login.example.com") else {
             return nil
         }
-        if !url.isSecure, !url.address.isLocalOnly {
+        if !url.isHTTPS, !url.address.isLocalOnly {
             field.fail("must begin with https://, since it receives secrets and supplies signing keys")
         } else if url.target.contains("?") || url.target.contains("/.well-known/") {
             field.fail("must be just the issuer URL; remove the query, and /.well-known/openid-configuration")
@@ -89,14 +89,14 @@ extension Route.OIDC {
             let hosts: [Route.Host?] = route.match.hosts
             hostsOfClients[client, default: []].formUnion(hosts.isEmpty ? [nil] : hosts)
         }
-        func overlap(_ one: Route.Host?, _ other: Route.Host?) -> Bool {
+        func hostsOverlap(_ one: Route.Host?, _ other: Route.Host?) -> Bool {
             guard let one, let other else { return true }
             return one.overlaps(other)
         }
         return hostsOfClients.filter { client, hosts in
             hostsOfClients.contains { other, others in
                 other.issuer != client.issuer && other.path == client.path
-                    && hosts.contains { host in others.contains { overlap(host, $0) } }
+                    && hosts.contains { host in others.contains { hostsOverlap(host, $0) } }
             }
         }.map(\.key.path).min()
     }
@@ -108,20 +108,20 @@ extension Route.OIDC.AllowRule {
         if field.mappingKeys == [] {
             field.fail("would allow every user; set 'groups', 'domains', 'emails' or 'claims'")
         }
-        func texts(_ field: ConfigurationValue?, _ what: String) -> [String] {
+        func readStringList(_ field: ConfigurationValue?, _ what: String) -> [String] {
             field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
         }
         var allowed = Self()
-        allowed.groups = texts(section.field("groups"), "groups")
-        allowed.emails = texts(section.field("emails"), "email addresses").map { $0.lowercased() }
-        allowed.domains = texts(section.field("domains"), "domains").map { $0.lowercased() }
+        allowed.groups = readStringList(section.field("groups"), "groups")
+        allowed.emails = readStringList(section.field("emails"), "email addresses").map { $0.lowercased() }
+        allowed.domains = readStringList(section.field("domains"), "domains").map { $0.lowercased() }
         if let wrong = allowed.domains.first(where: { !NameSyntax.isDomain($0) }) {
             section.field("domains")?.fail(
                 "\(DiagnosticText.quoted(wrong)) is not a valid domain; write what follows the @, such as example.com"
             )
         }
         for claim in section.field("claims")?.namedEntries("claims, each with its values", limit: 64) ?? [] {
-            allowed.claims[claim.name] = texts(claim.field, "values")
+            allowed.claims[claim.name] = readStringList(claim.field, "values")
         }
         return allowed
     }

@@ -10,8 +10,8 @@ extension Pool {
     ///
     /// `scope` is the name suffix of a fragment's pool; `list` names a supplied list that replaces `backends`.
     static func read(_ entry: NamedConfigurationValue, of scope: String? = nil, supplied list: String? = nil) -> Pool {
-        if !NameSyntax.isName(entry.name) {
-            entry.failAtKey("a pool's name must be \(NameSyntax.nameRule)")
+        if !NameSyntax.isValidName(entry.name) {
+            entry.reportErrorAtKey("a pool's name must be \(NameSyntax.nameRule)")
         }
         let later = ["zone"]
         var pool = Pool(name: entry.name + (scope.map { "@" + $0 } ?? ""))
@@ -20,7 +20,7 @@ extension Pool {
             field.choice(of: Algorithm.allCases.map(\.rawValue)).flatMap(Algorithm.init)
         }
         pool.hashKey = section.read("hash_key", default: pool.hashKey, HashKey.read)
-        if let key = section.field("hash_key"), !pool.algorithm.hashesKeys {
+        if let key = section.field("hash_key"), !pool.algorithm.usesHashKey {
             key.fail(
                 "only consistent_hash and maglev have a hash_key, the algorithm is \(pool.algorithm.rawValue); "
                     + "remove it or change the algorithm"
@@ -45,10 +45,10 @@ extension Pool {
             field.choice(of: SendProxy.allCases.map(\.rawValue)).flatMap(SendProxy.init)
         }
         pool.tls = section.readOptional("tls") { [backends = pool.backends] in TLS.read($0, backends: backends) }
-        pool.warnOfCheckWithoutHost(section)
+        pool.warnIfHealthCheckLacksHost(section)
         pool.readProtocol(section)
         pool.maxConnections = section.readOptional("max_connections") { $0.integer(in: Backend.maxConnectionsRange) }
-        pool.retries = section.readOptional("retries", RetrySettings.readPool)
+        pool.retries = section.readOptional("retries", RetrySettings.readForPool)
         pool.abortsOnClose = section.read("abort_on_close", default: pool.abortsOnClose) { $0.boolean() }
         pool.buffersRequests = section.read("request_buffering", default: pool.buffersRequests) { $0.boolean() }
         pool.onDown = section.read("on_down", default: pool.onDown) { field in
@@ -59,7 +59,7 @@ extension Pool {
     }
 
     /// Warns if requests use their host for SNI, but the health check has no host.
-    private func warnOfCheckWithoutHost(_ section: Section) {
+    private func warnIfHealthCheckLacksHost(_ section: Section) {
         guard let tls = self.tls, tls.usesRequestHostForSNI, tls.verifies, let check = self.healthCheck,
             check.port == nil
         else {
@@ -107,7 +107,7 @@ extension Pool {
 
 extension Pool.Algorithm {
     /// Whether the algorithm uses the `hash_key` setting.
-    fileprivate var hashesKeys: Bool {
+    fileprivate var usesHashKey: Bool {
         self == .consistentHash || self == .maglev
     }
 }

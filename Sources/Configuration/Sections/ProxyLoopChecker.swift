@@ -16,10 +16,10 @@ struct ProxyLoopChecker {
     func check(_ listener: Listener) {
         guard let address = listener.address else { return }
         let plain = listener.routes.filter { $0.rewrite == Route.Rewrite() && $0.requestHeaders.isEmpty }
-        for pool in Set(plain.flatMap(\.pools) + (listener.streams ?? []).map(\.pool))
+        for pool in Set(plain.flatMap(\.targetPoolIndices) + (listener.streams ?? []).map(\.pool))
         where pools.indices.contains(pool) {
             for (index, backend) in pools[pool].backends.enumerated() where backend.address.connects(to: address) {
-                field(of: index, in: pools[pool])?
+                configurationValue(of: index, in: pools[pool])?
                     .warn(
                         "is listeners.\(listener.name) itself, so requests would loop forever; "
                             + "give the address of a server behind this node"
@@ -34,13 +34,13 @@ struct ProxyLoopChecker {
         for pool in pools {
             for (index, backend) in pool.backends.enumerated()
             where adminAddresses.contains(where: { backend.address.canonical.connects(to: $0) }) {
-                guard let entry = field(of: index, in: pool), entry.sharedFragment != nil else { continue }
+                guard let entry = configurationValue(of: index, in: pool), entry.sharedFragment != nil else { continue }
                 entry.fail("is this node's admin API; set admin.token_file, or move the pool to the node's own file")
             }
         }
     }
 
-    private func field(of backend: Int, in pool: Pool) -> ConfigurationValue? {
+    private func configurationValue(of backend: Int, in pool: Pool) -> ConfigurationValue? {
         guard case .mapping(let named)? = section.field("pools")?.value,
             case .mapping(let keys)? = named.first(where: { $0.key == pool.name })?.tree.value,
             let list = keys.first(where: { $0.key == "backends" })?.tree
@@ -48,18 +48,18 @@ struct ProxyLoopChecker {
         let backends = ConfigurationValue(
             value: list.value,
             location: list.location,
-            path: "\(DiagnosticText.path("pools", key: pool.name)).backends",
+            path: "\(DiagnosticText.keyPath("pools", key: pool.name)).backends",
             report: section.field.report
         )
         .list(of: "backends", limit: Pool.backendLimit)
-        .filter { !BackendEntry.isSource($0) }
+        .filter { !BackendEntry.isExternalList($0) }
         return backends.indices.contains(backend) ? backends[backend] : nil
     }
 }
 
 extension Route {
     /// The indices of the pools that this route may proxy to.
-    fileprivate var pools: [Int] {
+    fileprivate var targetPoolIndices: [Int] {
         switch target {
         case .pool(let pool): [pool]
         case .split(let shares, _): shares.filter { $0.weight > 0 }.compactMap(\.pool)
@@ -76,10 +76,10 @@ extension Endpoint {
         case (.unix(let path), .unix(let other)):
             return path == other
         case (.host("localhost", let port), .ip(let host, let own)) where port == own && port != 0:
-            return Self.isLocal(host) || Self.isWildcard(host)
+            return Self.isLoopback(host) || Self.isWildcard(host)
         case (.ip(let host, let port), .ip(let other, let own)) where port == own && port != 0:
             return ScopedAddress(host)?.address == ScopedAddress(other)?.address
-                || (Self.isLocal(host) && Self.isWildcard(other))
+                || (Self.isLoopback(host) && Self.isWildcard(other))
         default:
             return false
         }
@@ -87,5 +87,5 @@ extension Endpoint {
 
     private static func isWildcard(_ host: String) -> Bool { ScopedAddress(host)?.address.isWildcard == true }
 
-    private static func isLocal(_ host: String) -> Bool { ScopedAddress(host)?.address.isLoopback == true }
+    private static func isLoopback(_ host: String) -> Bool { ScopedAddress(host)?.address.isLoopback == true }
 }

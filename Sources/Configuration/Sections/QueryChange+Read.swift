@@ -21,7 +21,7 @@ extension Route.QueryChange {
         if set.isEmpty, removed.isEmpty { field.fail("changes nothing; specify 'set' or 'remove'") }
         return .parameters(
             set: set.compactMap { entry in
-                if entry.name.isEmpty { entry.failAtKey("the parameter name is empty; add one") }
+                if entry.name.isEmpty { entry.reportErrorAtKey("the parameter name is empty; add one") }
                 return entry.field.text(expecting: "a value").map { Route.Parameter(name: entry.name, value: $0) }
             },
             removed: removed.compactMap { $0.text(expecting: "the name of a parameter") }

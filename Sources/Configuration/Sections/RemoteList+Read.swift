@@ -27,7 +27,7 @@ extension Pool.RemoteList {
             return nil
         }
         guard let url else { return nil }
-        if !url.isSecure {
+        if !url.isHTTPS {
             section.field("tls")?.fail("has no effect with an http:// URL; use https:// or remove 'tls'")
         }
         return list

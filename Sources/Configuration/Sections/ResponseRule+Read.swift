@@ -1,21 +1,21 @@
 extension ResponseSettings.ResponseRule {
     /// The maximum number of rules per listener or route.
-    private static let limit = 64
+    private static let maxRules = 64
     /// The maximum number of header conditions or replacements per rule.
     private static let headerLimit = 64
 
     static func read(_ field: ConfigurationValue) -> [Self]? {
-        field.list(of: "response rules", limit: self.limit).compactMap(readOne)
+        field.list(of: "response rules", limit: self.maxRules).compactMap(readRule)
     }
 
-    private static func readOne(_ field: ConfigurationValue) -> Self? {
+    private static func readRule(_ field: ConfigurationValue) -> Self? {
         let keys = ["match", "headers", "replace", "expires", "status"]
         guard let section = Section(field, keys: keys) else { return nil }
         var rule = Self()
         if let match = section.field("match").flatMap({ Section($0, keys: ["status", "headers"]) }) {
             rule.statuses =
                 match.field("status")?.list(of: "statuses such as 404 or 5xx", limit: 500).compactMap(readStatus) ?? []
-            rule.headerConditions = match.field("headers").map(readConditions) ?? []
+            rule.headerConditions = match.field("headers").map(readHeaderConditions) ?? []
         }
         rule.headers = section.read("headers", default: rule.headers) { Route.HeaderChanges.read($0, for: .response) }
         rule.replacements = section.field("replace").map(readReplacements) ?? []
@@ -47,10 +47,10 @@ extension ResponseSettings.ResponseRule {
         return nil
     }
 
-    private static func readConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
+    private static func readHeaderConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
         field.namedEntries("header names and values", limit: self.headerLimit).compactMap { entry in
-            guard NameSyntax.isToken(entry.name) else {
-                entry.failAtKey("not a valid header name; use letters, digits and -")
+            guard NameSyntax.isHTTPToken(entry.name) else {
+                entry.reportErrorAtKey("not a valid header name; use letters, digits and -")
                 return nil
             }
             return Route.Value.read(entry.field).map { Route.NamedValue(name: entry.name.lowercased(), value: $0) }
@@ -61,7 +61,7 @@ extension ResponseSettings.ResponseRule {
         field.namedEntries("header names, each with the keys regex and with", limit: self.headerLimit).compactMap {
             entry in
             if let problem = HeaderContext.response.validationError(of: entry.name) {
-                entry.failAtKey(problem)
+                entry.reportErrorAtKey(problem)
                 return nil
             }
             guard let section = Section(entry.field, keys: ["regex", "with"]),

@@ -15,7 +15,7 @@ extension ResponseSettings {
     private static func readStatuses(_ field: ConfigurationValue) -> [ClosedRange<Int>]? {
         if field.isOff { return [] }
         return field.list(of: "statuses such as 503 or 5xx", limit: 200).compactMap { status in
-            guard let range = status.value.scalar.flatMap(statuses) else {
+            guard let range = status.value.scalar.flatMap(parseStatusRange) else {
                 status.failExpecting("a status 400 to 599, 4xx or 5xx")
                 return nil
             }
@@ -24,7 +24,7 @@ extension ResponseSettings {
     }
 
     /// Parses `404` or `5xx` as a status range.
-    static func statuses(_ text: String) -> ClosedRange<Int>? {
+    static func parseStatusRange(_ text: String) -> ClosedRange<Int>? {
         switch text.lowercased() {
         case "4xx": 400...499
         case "5xx": 500...599
@@ -35,13 +35,13 @@ extension ResponseSettings {
 
 extension ResponseSettings.ErrorPage {
     /// The maximum number of `error_pages` entries: one per status from 400 to 599, plus `4xx` and `5xx`.
-    private static let statusLimit = 202
+    private static let maxErrorPageEntries = 202
 
     /// Parses `error_pages`; an exact status takes precedence over a class.
     static func read(_ field: ConfigurationValue) -> [Self]? {
-        let pages = field.namedEntries("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
-            guard let statuses = ResponseSettings.statuses(entry.name) else {
-                entry.failAtKey("error pages need a status 400 to 599, 4xx or 5xx")
+        let pages = field.namedEntries("statuses and files", limit: maxErrorPageEntries).flatMap { entry -> [Self] in
+            guard let statuses = ResponseSettings.parseStatusRange(entry.name) else {
+                entry.reportErrorAtKey("error pages need a status 400 to 599, 4xx or 5xx")
                 return []
             }
             var seen: Set<Format> = []
@@ -73,7 +73,7 @@ extension ResponseSettings.ErrorPage {
 
 extension ResponseSettings.Compression {
     /// The maximum number of media types.
-    private static let typeLimit = 256
+    private static let maxMediaTypes = 256
 
     static func read(_ field: ConfigurationValue) -> Self? {
         var compression = Self()
@@ -89,18 +89,20 @@ extension ResponseSettings.Compression {
             }
         }
         if let list = section.field("types") {
-            compression.types = list.list(of: "media types such as text/*", limit: typeLimit).compactMap(readType)
+            compression.types = list.list(of: "media types such as text/*", limit: maxMediaTypes).compactMap(
+                readMediaType
+            )
         }
         compression.minSize = section.read("min_size", default: compression.minSize) { $0.size(in: 0...1 << 30) }
         compression.level = section.read("level", default: compression.level) { $0.integer(in: 1...9) }
         return compression
     }
 
-    private static func readType(_ field: ConfigurationValue) -> String? {
+    private static func readMediaType(_ field: ConfigurationValue) -> String? {
         let expected = "a media type such as application/json or text/*"
         guard let text = field.text(expecting: expected) else { return nil }
         let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
-        guard parts.count == 2, parts.allSatisfy(NameSyntax.isToken),
+        guard parts.count == 2, parts.allSatisfy(NameSyntax.isHTTPToken),
             text.filter({ $0 == "*" }).count <= 1 || text == "*/*"
         else {
             field.failExpecting(expected, remedy: "leave charset and other parameters out")

@@ -3,16 +3,16 @@ extension RetrySettings {
     private static let attemptsRange = 1...5
     private static let statusRange = 400...599
     /// The `retries` keys allowed on a route; all others can be set only on a pool.
-    private static let routeKeys = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
+    private static let keysAllowedOnRoute = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
 
     /// Reads the `retries` of a pool.
-    static func readPool(_ field: ConfigurationValue) -> Self? {
-        read(field, keys: routeKeys + ["budget", "limit"])
+    static func readForPool(_ field: ConfigurationValue) -> Self? {
+        read(field, keys: keysAllowedOnRoute + ["budget", "limit"])
     }
 
     /// Reads the `retries` of a route.
-    static func readRoute(_ field: ConfigurationValue) -> Self? {
-        read(field, keys: routeKeys)
+    static func readForRoute(_ field: ConfigurationValue) -> Self? {
+        read(field, keys: keysAllowedOnRoute)
     }
 
     private static func read(_ field: ConfigurationValue, keys: [String]) -> Self? {
@@ -26,7 +26,7 @@ extension RetrySettings {
             return nil
         }
         guard let section = Section(field, keys: keys) else { return nil }
-        if let reasons = section.field("on") { retries.readReasons(reasons) }
+        if let reasons = section.field("on") { retries.readRetryConditions(reasons) }
         retries.attempts = section.read("attempts", default: retries.attempts) { $0.integer(in: attemptsRange) }
         retries.perTryTimeout = section.readOptional("per_try_timeout") { $0.duration(in: .timeouts) }
         retries.hedges = section.read("hedge", default: false) { $0.boolean() }
@@ -40,7 +40,7 @@ extension RetrySettings {
         return retries
     }
 
-    private mutating func readReasons(_ field: ConfigurationValue) {
+    private mutating func readRetryConditions(_ field: ConfigurationValue) {
         onConnectFailure = false
         onReset = false
         for reason in field.list(of: "reasons", limit: 64) {

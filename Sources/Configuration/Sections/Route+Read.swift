@@ -1,16 +1,16 @@
 extension Route {
     /// The maximum number of hosts or methods per route.
-    private static let listLimit = 256
+    private static let maxHostsOrMethods = 256
     /// The maximum number of header, cookie or query conditions per route.
     private static let conditionLimit = 64
 
     /// Parses an entry of `routes` and whether it is a catch-all.
     ///
     /// `access` holds the settings inherited from the listener.
-    static func read(_ field: ConfigurationValue, pools: PoolNames, access: AccessSettings) -> (
+    static func read(_ field: ConfigurationValue, pools: PoolNameResolver, access: AccessSettings) -> (
         route: Route, isCatchAll: Bool
     )? {
-        let keys = ["match"] + targetKeys + actionKeys + ResponseSettings.keys + AccessSettings.names
+        let keys = ["match"] + targetKeys + actionKeys + ResponseSettings.keys + AccessSettings.configurationKeys
         guard let section = Section(field, keys: keys) else { return nil }
         TenantLimits.checkVariables(of: field)
         var match = Match()
@@ -44,23 +44,29 @@ extension Route {
             field.fail("\(given.joined(separator: " and ")) exclude each other; keep one")
         }
         var match = Match()
-        match.hosts = unique(section.field("host")?.list(of: "hosts", limit: listLimit), Host.read)
+        match.hosts = readUniqueValues(section.field("host")?.list(of: "hosts", limit: maxHostsOrMethods), Host.read)
         match.path =
             section.readOptional("path") { Path.readMatchPath($0).map(Path.exact) }
             ?? section.readOptional("path_prefix") { Path.readMatchPath($0).map(Path.prefix(normalizing:)) }
             ?? section.readOptional("path_regex") { $0.regex().map(Path.regex) }
-        match.methods = unique(section.field("methods")?.list(of: "methods", limit: listLimit), readMethod)
-        match.headers = readNamed(section.field("headers"), what: "header", name: headerName)
-        match.cookies = readNamed(section.field("cookies"), what: "cookie", name: cookieName)
-        match.query = readNamed(section.field("query"), what: "parameter", name: parameterName)
-        match.maps = readNamed(section.field("maps"), what: "map", name: { $0 })
+        match.methods = readUniqueValues(
+            section.field("methods")?.list(of: "methods", limit: maxHostsOrMethods),
+            readMethod
+        )
+        match.headers = readNamedConditions(section.field("headers"), what: "header", name: headerName)
+        match.cookies = readNamedConditions(section.field("cookies"), what: "cookie", name: cookieName)
+        match.query = readNamedConditions(section.field("query"), what: "parameter", name: parameterName)
+        match.maps = readNamedConditions(section.field("maps"), what: "map", name: { $0 })
         section.field("maps")?.checkMapNames()
         match.body = section.readOptional("body", Body.read)
         match.client = section.readOptional("client", Client.read)
         return match
     }
 
-    private static func unique<Value: Hashable>(_ fields: [ConfigurationValue]?, _ read: (ConfigurationValue) -> Value?)
+    private static func readUniqueValues<Value: Hashable>(
+        _ fields: [ConfigurationValue]?,
+        _ read: (ConfigurationValue) -> Value?
+    )
         -> [Value]
     {
         var seen: Set<Value> = []
@@ -76,7 +82,7 @@ extension Route {
 
     private static func readMethod(_ field: ConfigurationValue) -> String? {
         guard let method = field.text(expecting: "a method such as GET") else { return nil }
-        guard NameSyntax.isToken(method) else {
+        guard NameSyntax.isHTTPToken(method) else {
             field.failExpecting(
                 "a method such as GET",
                 remedy: DiagnosticText.suggestedList(in: method).map { "write a list: \($0)" }
@@ -92,17 +98,18 @@ extension Route {
         return method
     }
 
-    private static func readNamed(_ field: ConfigurationValue?, what: String, name: (String) -> String?) -> [NamedValue]
+    private static func readNamedConditions(_ field: ConfigurationValue?, what: String, name: (String) -> String?)
+        -> [NamedValue]
     {
         var seen: Set<String> = []
         return (field?.namedEntries("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
             let value = Value.read(entry.field)
             guard let name = name(entry.name) else {
-                entry.failAtKey("not a valid \(what) name; use letters, digits and -")
+                entry.reportErrorAtKey("not a valid \(what) name; use letters, digits and -")
                 return nil
             }
             guard seen.insert(name).inserted else {
-                entry.failAtKey("the name is given twice, ignoring case; keep one")
+                entry.reportErrorAtKey("the name is given twice, ignoring case; keep one")
                 return nil
             }
             return value.map { NamedValue(name: name, value: $0) }
@@ -110,11 +117,11 @@ extension Route {
     }
 
     private static func headerName(_ text: String) -> String? {
-        NameSyntax.isToken(text) ? text.lowercased() : nil
+        NameSyntax.isHTTPToken(text) ? text.lowercased() : nil
     }
 
     private static func cookieName(_ text: String) -> String? {
-        NameSyntax.isToken(text) ? text : nil
+        NameSyntax.isHTTPToken(text) ? text : nil
     }
 
     private static func parameterName(_ text: String) -> String? {

@@ -2,7 +2,7 @@
 
 extension Route {
     /// The maximum number of pools in a traffic split.
-    private static let splitLimit = 64
+    private static let maxSplitTargets = 64
     /// The keys that define a route's target.
     static let targetKeys = ["pool", "pools", "split_key", "redirect", "respond", "files"]
 
@@ -17,7 +17,7 @@ extension Route {
     }
 
     /// Parses a route's target; an invalid pool is replaced by index 0.
-    static func readTarget(_ section: Section, match: Match, pools: PoolNames) -> Target {
+    static func readTarget(_ section: Section, match: Match, pools: PoolNameResolver) -> Target {
         let given = ["pool", "pools", "redirect", "respond"].filter { section.field($0) != nil }
         if given.count > 1 {
             section.field.fail("\(given.joined(separator: " and ")) exclude each other; keep one")
@@ -28,7 +28,7 @@ extension Route {
         }
         var targets: [Target] = []
         if let field = section.field("pool") {
-            targets.append(pools.mappedTarget(by: field) ?? .pool(pools.index(field) ?? 0))
+            targets.append(pools.mapLookupTarget(by: field) ?? .pool(pools.index(field) ?? 0))
         }
         if let field = section.field("pools") {
             targets.append(.split(readWeightedTargets(field, pools: pools), key: key))
@@ -46,9 +46,9 @@ extension Route {
         return targets.first ?? .pool(0)
     }
 
-    private static func readWeightedTargets(_ list: ConfigurationValue, pools: PoolNames) -> [WeightedTarget] {
+    private static func readWeightedTargets(_ list: ConfigurationValue, pools: PoolNameResolver) -> [WeightedTarget] {
         var seen: Set<Int> = []
-        let fields = list.list(of: "pools with a weight each", limit: splitLimit)
+        let fields = list.list(of: "pools with a weight each", limit: maxSplitTargets)
         let shares = fields.compactMap { field -> WeightedTarget? in
             guard let section = Section(field, keys: ["pool", "status", "weight"]) else { return nil }
             let weight = section.read("weight", default: 1) { $0.integer(in: 0...1_000_000) }
@@ -71,7 +71,7 @@ extension Route {
 }
 
 extension Route.Redirect {
-    private static let statuses = [301, 302, 303, 307, 308]
+    private static let allowedStatuses = [301, 302, 303, 307, 308]
 
     /// Parses a redirect; `path_prefix` replaces the prefix in the route's `match`.
     static func read(_ field: ConfigurationValue, match: Route.Match) -> Self? {
@@ -89,7 +89,7 @@ extension Route.Redirect {
         }
         redirect.status = section.read("status", default: redirect.status) { field in
             guard let status = field.integer(in: 300...399) else { return nil }
-            guard statuses.contains(status) else {
+            guard allowedStatuses.contains(status) else {
                 field.failExpecting("301, 302, 303, 307 or 308")
                 return nil
             }
@@ -113,12 +113,12 @@ extension Route.PathChange {
             } else {
                 field.fail("requires 'match.path_prefix' as the prefix to replace; add that key, or use 'path'")
             }
-            return Route.Path.template(field).map { path in
+            return Route.Path.readPathTemplate(field).map { path in
                 guard case .prefix(let prefix) = Route.Path.prefix(normalizing: path) else { return .whole(path) }
                 return .prefix(prefix)
             }
         }
-        return section.readOptional("path") { Route.Path.template($0).map(Self.whole) }
+        return section.readOptional("path") { Route.Path.readPathTemplate($0).map(Self.whole) }
     }
 }
 

@@ -7,10 +7,10 @@ extension Route {
         "client_limit", "upgrades", "traces", "ban",
     ]
     /// The action keys that also apply to static files.
-    private static let fileKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
+    private static let staticFileActionKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
 
     /// Parses the actions, and reports those that have no effect with the route's target.
-    mutating func readActions(_ section: Section, pools: PoolNames) {
+    mutating func readActions(_ section: Section, pools: PoolNameResolver) {
         let match = self.match
         self.files = section.readOptional("files", Files.read)
         self.rewrite = section.read("rewrite", default: Rewrite()) { Rewrite.read($0, match: match) }
@@ -26,11 +26,11 @@ extension Route {
         self.rateLimit = section.readOptional("rate_limit", RateLimit.read)
         self.clientLimit = section.readOptional("client_limit", ClientLimit.read)
         self.bans = BanRule.readAll(section, of: .route)
-        self.retries = section.readOptional("retries", RetrySettings.readRoute)
-        self.upgrades = section.readOptional("upgrades") { $0.upgrades() }
+        self.retries = section.readOptional("retries", RetrySettings.readForRoute)
+        self.upgrades = section.readOptional("upgrades") { $0.readUpgradeProtocols() }
         self.isTraced = section.read("traces", default: true) { $0.boolean() }
         guard let own = localResponseKey else { return }
-        let useful = ["response_headers", "traces", "ban"] + (self.files == nil ? [] : Self.fileKeys)
+        let useful = ["response_headers", "traces", "ban"] + (self.files == nil ? [] : Self.staticFileActionKeys)
         for key in Self.actionKeys where !useful.contains(key) {
             section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
         }
@@ -53,7 +53,7 @@ extension Route.Rewrite {
 }
 
 extension Route.Mirror {
-    static func read(_ field: ConfigurationValue, pools: PoolNames) -> Self? {
+    static func read(_ field: ConfigurationValue, pools: PoolNameResolver) -> Self? {
         guard let section = Section(field, keys: ["pool", "percent", "body_size"]) else { return nil }
         let percent = section.read("percent", default: 100) { $0.integer(in: 1...100) }
         let bodySize = section.read("body_size", default: 64 << 10) { $0.size(in: 0...1 << 20) }

@@ -1,11 +1,11 @@
 extension Route.Body {
-    private static let tests = ["equals", "prefix", "regex", "present"]
+    private static let comparisonKeys = ["equals", "prefix", "regex", "present"]
     /// The maximum number of tokens in a JSON pointer.
-    private static let depthLimit = 32
+    private static let maxJSONPointerDepth = 32
 
     /// Parses `match.body`: an optional JSON pointer or form field, and exactly one comparison.
     static func read(_ field: ConfigurationValue) -> Self? {
-        let keys = ["json_pointer", "form_field"] + tests + ["limit"]
+        let keys = ["json_pointer", "form_field"] + comparisonKeys + ["limit"]
         guard let section = Section(field, keys: keys) else { return nil }
         let limit = section.read("limit", default: 64 << 10) { $0.size(in: 1...1 << 20) }
         let json = section.field("json_pointer")
@@ -13,13 +13,13 @@ extension Route.Body {
         if json != nil, form != nil { field.fail("json_pointer and form_field exclude each other; keep one") }
         var selector = Selector.whole
         if let json {
-            guard let pointer = readPointer(json) else { return nil }
+            guard let pointer = readJSONPointer(json) else { return nil }
             selector = .json(pointer: pointer)
         } else if let form {
             guard let name = form.text(expecting: "the name of a form's field") else { return nil }
             selector = .form(name: name)
         }
-        let given = tests.filter { section.field($0) != nil }
+        let given = comparisonKeys.filter { section.field($0) != nil }
         guard given.count == 1 else {
             field.fail("must have exactly one of equals, prefix, regex and present")
             return nil
@@ -28,13 +28,15 @@ extension Route.Body {
             section.field(other)?.fail("needs json_pointer or form_field; only 'regex' can match the whole body")
             return nil
         }
-        guard let test = readTest(section, isJSON: json != nil, isFullMatch: selector != .whole) else { return nil }
+        guard let test = readComparison(section, isJSON: json != nil, isFullMatch: selector != .whole) else {
+            return nil
+        }
         return Self(selector: selector, test: test, limit: limit)
     }
 
-    private static func readTest(_ section: Section, isJSON: Bool, isFullMatch: Bool) -> Test? {
+    private static func readComparison(_ section: Section, isJSON: Bool, isFullMatch: Bool) -> Test? {
         section.readOptional("equals") { field in
-            if isJSON, case .plain(let text) = field.value, Self.isLiteral(text) { return .literal(text) }
+            if isJSON, case .plain(let text) = field.value, Self.isJSONLiteral(text) { return .literal(text) }
             let text = field.secretText(expecting: "a value")
             if let regex = text.flatMap(PatternConversion.regex(forValue:)) {
                 field.warn("* is taken literally; write regex: \(DiagnosticText.quoted(regex)) instead of equals")
@@ -54,7 +56,7 @@ extension Route.Body {
     }
 
     /// The unescaped tokens of an RFC 6901 pointer.
-    private static func readPointer(_ field: ConfigurationValue) -> [String]? {
+    private static func readJSONPointer(_ field: ConfigurationValue) -> [String]? {
         let expected = "a JSON pointer such as /user/plan"
         guard let text = field.text(expecting: expected) else { return nil }
         if text.isEmpty { return [] }
@@ -63,8 +65,8 @@ extension Route.Body {
             return nil
         }
         let tokens = text.dropFirst().split(separator: "/", omittingEmptySubsequences: false)
-        guard tokens.count <= depthLimit else {
-            field.fail("must have at most \(depthLimit) steps, got \(tokens.count)")
+        guard tokens.count <= maxJSONPointerDepth else {
+            field.fail("must have at most \(maxJSONPointerDepth) steps, got \(tokens.count)")
             return nil
         }
         var unescaped: [String] = []
@@ -96,26 +98,26 @@ extension Route.Body {
     }
 
     /// Whether text without quotes is a JSON number, `true`, `false` or `null`.
-    private static func isLiteral(_ text: String) -> Bool {
+    private static func isJSONLiteral(_ text: String) -> Bool {
         if ["true", "false", "null"].contains(text) { return true }
         var rest = Array(text.utf8)[...]
-        func digits() -> Int {
+        func consumeDigits() -> Int {
             let count = rest.prefix { (0x30...0x39).contains($0) }.count
             rest = rest.dropFirst(count)
             return count
         }
         if rest.first == UInt8(ascii: "-") { rest = rest.dropFirst() }
         let startsWithZero = rest.first == UInt8(ascii: "0")
-        let whole = digits()
+        let whole = consumeDigits()
         guard whole == 1 || (whole > 1 && !startsWithZero) else { return false }
         if rest.first == UInt8(ascii: ".") {
             rest = rest.dropFirst()
-            guard digits() > 0 else { return false }
+            guard consumeDigits() > 0 else { return false }
         }
         if rest.first == UInt8(ascii: "e") || rest.first == UInt8(ascii: "E") {
             rest = rest.dropFirst()
             if rest.first == UInt8(ascii: "+") || rest.first == UInt8(ascii: "-") { rest = rest.dropFirst() }
-            guard digits() > 0 else { return false }
+            guard consumeDigits() > 0 else { return false }
         }
         return rest.isEmpty
     }

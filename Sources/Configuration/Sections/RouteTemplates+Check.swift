@@ -28,7 +28,7 @@ extension Route {
         for name in template.unknownNames {
             let hint = field.report.hint(
                 for: name,
-                among: Template.names.map(\.name),
+                among: Template.simpleVariables.map(\.name),
                 otherwise: Template.variableListHint + " and 1 to 99"
             )
             field.warn("\(DiagnosticText.quoted("${\(name)}")) is not a known variable and is taken literally\(hint)")
@@ -53,7 +53,7 @@ extension ConfigurationValue {
         case .list(let trees):
             return trees.enumerated().flatMap { child($0.element, path: "\(path)[\($0.offset)]").scalars }
         case .mapping(let entries):
-            return entries.flatMap { child($0.tree, path: DiagnosticText.path(path, key: $0.key)).scalars }
+            return entries.flatMap { child($0.tree, path: DiagnosticText.keyPath(path, key: $0.key)).scalars }
         case .secret, .invalid: return []
         }
     }

@@ -48,7 +48,7 @@ extension Route.Host {
 
 extension Route.Path {
     /// Parses a percent-encoded path without a query.
-    static func text(_ field: ConfigurationValue) -> String? {
+    static func readPath(_ field: ConfigurationValue) -> String? {
         let expected = "a path such as /v1"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/") else {
@@ -67,20 +67,20 @@ extension Route.Path {
     }
 
     /// Parses a replacement path, which may contain request variables.
-    static func template(_ field: ConfigurationValue) -> String? {
+    static func readPathTemplate(_ field: ConfigurationValue) -> String? {
         guard let text = field.text(expecting: "a path such as /v1"), text.hasPrefix("${"), Template(text).hasVariables
         else {
-            return self.text(field)
+            return self.readPath(field)
         }
         // Add the leading slash to a path that starts with a variable.
         var whole = field
         whole.value = .quoted("/" + text)
-        return self.text(whole)
+        return self.readPath(whole)
     }
 
     /// Parses a path to match against, rejecting paths that can never match.
     static func readMatchPath(_ field: ConfigurationValue) -> String? {
-        guard let text = self.text(field) else { return nil }
+        guard let text = self.readPath(field) else { return nil }
         let expected = "a path such as /v1"
         if text.contains(";") {
             field.failExpecting(expected, remedy: "routing ignores path parameters (after ';'); remove them")
@@ -93,7 +93,7 @@ extension Route.Path {
             )
             return nil
         }
-        if let remedy = PatternConversion.remedy(forPath: text) {
+        if let remedy = PatternConversion.suggestedPattern(forPath: text) {
             field.warn("* is taken literally, so this hardly ever matches; write \(remedy)")
         }
         return text
@@ -113,7 +113,7 @@ extension Route.Value {
     /// Reads a condition on a value: the value itself, or a mapping with one of `exact`, `prefix`, `regex`, `present`.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping(let entries) = field.value else {
-            return field.exactMatchText(expecting: "a value, or one of exact, prefix, regex and present").map(
+            return field.readExactMatchValue(expecting: "a value, or one of exact, prefix, regex and present").map(
                 Self.exact
             )
         }
@@ -122,9 +122,9 @@ extension Route.Value {
             field.fail("must have exactly one of exact, prefix, regex and present")
             return nil
         }
-        return section.readOptional("exact") { $0.exactMatchText(expecting: "a value").map(Self.exact) }
+        return section.readOptional("exact") { $0.readExactMatchValue(expecting: "a value").map(Self.exact) }
             ?? section.readOptional("prefix") { field in
-                guard let text = field.matchedText(expecting: "a prefix") else { return nil }
+                guard let text = field.readMatchValue(expecting: "a prefix") else { return nil }
                 guard !text.isEmpty else {
                     field.fail("must not be empty; {present: true} matches any value")
                     return nil
@@ -141,11 +141,11 @@ extension Route.Value {
 
 extension ConfigurationValue {
     /// The maximum length in bytes of a regex or match value.
-    private static let matchLimit = 4_096
+    private static let maxMatchValueLength = 4_096
 
     /// Parses a value for an exact match.
-    fileprivate func exactMatchText(expecting expected: String) -> String? {
-        let text = matchedText(expecting: expected)
+    fileprivate func readExactMatchValue(expecting expected: String) -> String? {
+        let text = readMatchValue(expecting: expected)
         // Skip the wildcard warning for secrets, since it would print the value.
         if case .secret = value { return text }
         if let expression = text.flatMap(PatternConversion.regex(forValue:)) {
@@ -155,7 +155,7 @@ extension ConfigurationValue {
     }
 
     /// Parses a match value, rejecting control characters, which no request may contain.
-    fileprivate func matchedText(expecting expected: String) -> String? {
+    fileprivate func readMatchValue(expecting expected: String) -> String? {
         guard let text = secretText(expecting: expected) else { return nil }
         guard NameSyntax.isPrintable(text) else {
             fail("never matches, because requests have no control characters in values; remove them")
@@ -182,8 +182,8 @@ extension ConfigurationValue {
     }
 
     private func isWithinLengthLimit(_ text: String) -> Bool {
-        if text.utf8.count > Self.matchLimit {
-            fail("must be at most \(Self.matchLimit) bytes long, got \(text.utf8.count)")
+        if text.utf8.count > Self.maxMatchValueLength {
+            fail("must be at most \(Self.maxMatchValueLength) bytes long, got \(text.utf8.count)")
             return false
         }
         return true

@@ -1,29 +1,31 @@
 import Base
 
 extension Route.Files {
-    private static let nameLimit = 16
-    private static let typeLimit = 256
+    private static let maxIndexOrTryEntries = 16
+    private static let maxMediaTypes = 256
 
     /// Parses `files`: a directory path, or a mapping with options.
     static func read(_ field: ConfigurationValue) -> Self? {
-        if field.value.scalar != nil { return directory(field).map { Self(directory: $0) } }
+        if field.value.scalar != nil { return readDirectory(field).map { Self(directory: $0) } }
         let keys = ["directory", "index", "try", "precompressed", "hidden", "types"]
         guard let section = Section(field, keys: keys) else { return nil }
-        guard let path = section.required("directory", "the directory to serve").flatMap(directory) else { return nil }
+        guard let path = section.required("directory", "the directory to serve").flatMap(readDirectory) else {
+            return nil
+        }
         var files = Self(directory: path)
         files.index = section.read("index", default: files.index) { field in
-            field.list(of: "index file names", limit: nameLimit).compactMap(readName)
+            field.list(of: "index file names", limit: maxIndexOrTryEntries).compactMap(readIndexFileName)
         }
         files.tryPaths = section.read("try", default: files.tryPaths) { field in
-            field.list(of: "paths below the directory", limit: nameLimit).compactMap(readTryPath)
+            field.list(of: "paths below the directory", limit: maxIndexOrTryEntries).compactMap(readTryPath)
         }
         files.isPrecompressed = section.read("precompressed", default: false) { $0.boolean() }
         files.servesDotfiles = section.read("hidden", default: false) { $0.boolean() }
-        files.types = section.read("types", default: [:], readTypes)
+        files.types = section.read("types", default: [:], readMediaTypes)
         return files
     }
 
-    private static func directory(_ field: ConfigurationValue) -> String? {
+    private static func readDirectory(_ field: ConfigurationValue) -> String? {
         let expected = "the absolute path of a directory"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/"), NameSyntax.isPrintable(text) else {
@@ -39,7 +41,7 @@ extension Route.Files {
         return path
     }
 
-    private static func readName(_ field: ConfigurationValue) -> String? {
+    private static func readIndexFileName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a file name") else { return nil }
         guard !name.contains("/"), NameSyntax.isPrintable(name) else {
             field.failExpecting("a file name such as index.html, without /")
@@ -62,9 +64,9 @@ extension Route.Files {
         return tryPath
     }
 
-    private static func readTypes(_ field: ConfigurationValue) -> [String: String] {
+    private static func readMediaTypes(_ field: ConfigurationValue) -> [String: String] {
         var types: [String: String] = [:]
-        for entry in field.namedEntries("extensions with a media type each", limit: typeLimit) {
+        for entry in field.namedEntries("extensions with a media type each", limit: maxMediaTypes) {
             guard let type = entry.field.text(expecting: "a media type such as text/css") else { continue }
             let isVisible = type.unicodeScalars.allSatisfy { (0x20...0x7E).contains($0.value) }
             guard type.contains("/"), isVisible, !type.hasPrefix(" "), !type.hasSuffix(" ") else {

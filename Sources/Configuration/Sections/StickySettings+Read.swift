@@ -1,13 +1,15 @@
 extension StickySettings {
     fileprivate static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
-    private static let drainRange = Duration.zero...Duration.seconds(24 * 3_600)
+    private static let drainDeadlineRange = Duration.zero...Duration.seconds(24 * 3_600)
 
     /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
     static func read(_ field: ConfigurationValue, pool: String) -> Self? {
         let keys = ["cookie", "app_cookie", "key_file", "drain_deadline"]
         guard let section = Section(field, keys: keys) else { return nil }
-        let deadline = section.read("drain_deadline", default: defaultDrainDeadline) { $0.duration(in: drainRange) }
-        let keyFile = section.readOptional("key_file") { $0.sharedKeys() }
+        let deadline = section.read("drain_deadline", default: defaultDrainDeadline) {
+            $0.duration(in: drainDeadlineRange)
+        }
+        let keyFile = section.readOptional("key_file") { $0.readKeyFilePath() }
         let cookie = section.readOptional("cookie") { Cookie.read($0, pool: pool) }
         let appCookie = section.readOptional("app_cookie", readAppCookie)
         switch (section.field("cookie"), section.field("app_cookie")) {
@@ -51,12 +53,12 @@ extension StickySettings.Cookie {
                 "browsers require SameSite=None cookies to be Secure; remove secure: false"
             )
         }
-        cookie.checkPrefix(section.field("name") ?? field)
+        cookie.checkCookieNamePrefix(section.field("name") ?? field)
         return cookie
     }
 
     /// Enforces the rules of the `__Host-` and `__Secure-` prefixes; browsers drop cookies that break them.
-    private func checkPrefix(_ field: ConfigurationValue) {
+    private func checkCookieNamePrefix(_ field: ConfigurationValue) {
         let lower = self.name.lowercased()
         if lower.hasPrefix("__host-"), self.domain != nil || self.path != "/" || self.secure == .never {
             field.fail("a __Host- cookie must be Secure, with path / and no domain; remove domain, path and secure")
@@ -90,7 +92,7 @@ extension StickySettings.Cookie {
 
 extension ConfigurationValue {
     /// Parses the absolute path of a key file created by `apus keygen`.
-    fileprivate func sharedKeys() -> String? {
+    fileprivate func readKeyFilePath() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
         report.deferCheck(file: .sharedKeys(path), at: self)
         return path
@@ -100,7 +102,7 @@ extension ConfigurationValue {
     fileprivate func cookieName() -> String? {
         let expected = "a cookie's name of 1 to 64 letters, digits, - and _"
         guard let name = text(expecting: expected) else { return nil }
-        guard NameSyntax.isToken(name), name.utf8.count <= 64 else {
+        guard NameSyntax.isHTTPToken(name), name.utf8.count <= 64 else {
             failExpecting(expected)
             return nil
         }

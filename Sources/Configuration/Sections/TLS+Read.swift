@@ -4,7 +4,7 @@ extension Listener.TLS {
     /// The maximum number of certificates per listener.
     private static let certificateLimit = 1_024
     /// The maximum number of ALPN protocols per listener.
-    private static let protocolLimit = 32
+    private static let maxALPNProtocols = 32
 
     /// Parses a listener's `tls`.
     ///
@@ -18,7 +18,7 @@ extension Listener.TLS {
                 acmeNames: names,
                 ordersForRouteHosts: true,
                 minimumVersion: .version12,
-                ciphers: TLSCiphers.intermediate,
+                ciphers: TLSCiphers.mozillaIntermediate,
                 handshakes: .defaults
             )
         }
@@ -48,8 +48,8 @@ extension Listener.TLS {
             handshakes: section.read("handshakes", default: .defaults, Listener.Handshakes.read)
         )
         tls.rejectsUnknownNames = section.read("strict_sni", default: false) { $0.boolean() }
-        let protocols = section.field("alpn")?.list(of: "protocols", limit: protocolLimit)
-        tls.protocols = (protocols ?? []).compactMap(StreamRoute.readProtocol)
+        let protocols = section.field("alpn")?.list(of: "protocols", limit: maxALPNProtocols)
+        tls.protocols = (protocols ?? []).compactMap(StreamRoute.readALPNProtocol)
         return tls
     }
 }
@@ -57,11 +57,13 @@ extension Listener.TLS {
 extension TLSCiphers {
     /// Parses `ciphers`, which applies only to TLS 1.2.
     fileprivate static func read(_ section: Section, minimum: MinimumTLSVersion) -> [String] {
-        guard let field = section.field("ciphers") else { return self.intermediate }
+        guard let field = section.field("ciphers") else { return self.mozillaIntermediate }
         if minimum == .version13 {
             field.fail("applies only to TLS 1.2; remove it or set minimum_version to 1.2")
         }
-        return field.list(of: "cipher suites", limit: self.known.count).compactMap { $0.choice(of: self.known) }
+        return field.list(of: "cipher suites", limit: self.allSupported.count).compactMap {
+            $0.choice(of: self.allSupported)
+        }
     }
 }
 
@@ -82,13 +84,13 @@ extension Listener.ClientCertificates {
 }
 
 extension Listener.HSTS {
-    private static let range = Duration.zero...Duration.seconds(10 * 365 * 86_400)
+    private static let maxAgeRange = Duration.zero...Duration.seconds(10 * 365 * 86_400)
     /// The minimum `max_age` for the browsers' preload lists.
-    private static let preloadMinimum = Duration.seconds(365 * 86_400)
+    private static let minMaxAgeForPreload = Duration.seconds(365 * 86_400)
 
     /// Parses the HSTS `max_age`, requiring whole seconds because a value rounded down to 0 would turn HSTS off.
-    private static func readAge(_ field: ConfigurationValue) -> Duration? {
-        guard let age = field.duration(in: range) else { return nil }
+    private static func readMaxAge(_ field: ConfigurationValue) -> Duration? {
+        guard let age = field.duration(in: maxAgeRange) else { return nil }
         guard age.components.attoseconds == 0 else {
             field.fail("must be whole seconds, such as 31536000s; 0s lets browsers forget the host")
             return nil
@@ -99,11 +101,11 @@ extension Listener.HSTS {
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["max_age", "include_subdomains", "preload"]) else { return nil }
         let hsts = Self(
-            maxAge: section.read("max_age", default: defaults.maxAge, readAge),
+            maxAge: section.read("max_age", default: defaults.maxAge, readMaxAge),
             includesSubdomains: section.read("include_subdomains", default: false) { $0.boolean() },
             isPreloaded: section.read("preload", default: false) { $0.boolean() }
         )
-        if hsts.isPreloaded, !hsts.includesSubdomains || hsts.maxAge < preloadMinimum {
+        if hsts.isPreloaded, !hsts.includesSubdomains || hsts.maxAge < minMaxAgeForPreload {
             section.field("preload")?.fail("needs include_subdomains: true and a max_age of 8760h or more")
         }
         return hsts

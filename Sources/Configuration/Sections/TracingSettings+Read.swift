@@ -9,7 +9,7 @@ extension TracingSettings {
             return nil
         }
         let purpose = "the URL of a collector, such as http://127.0.0.1:4318"
-        let url = section.required("to", purpose).flatMap(readURL)
+        let url = section.required("to", purpose).flatMap(readCollectorURL)
         var traces = Self(url: url ?? "")
         traces.sample = section.read("sample", default: Sampling(), Sampling.read)
         traces.headers = section.read("headers", default: []) { $0.headerLines(for: .traceExport) }
@@ -24,7 +24,7 @@ extension TracingSettings {
         for entry in field.namedEntries("names and values, such as deployment.environment.name", limit: attributeLimit)
         {
             guard !entry.name.isEmpty, NameSyntax.isPrintable(entry.name) else {
-                entry.failAtKey("must be the name of an attribute, such as deployment.environment.name")
+                entry.reportErrorAtKey("must be the name of an attribute, such as deployment.environment.name")
                 continue
             }
             attributes[entry.name] = entry.field.text(expecting: "a value")
@@ -35,7 +35,7 @@ extension TracingSettings {
     // MARK: The URL
 
     /// Parses the collector URL, appending `/v1/traces` unless it has a traces path or a query.
-    private static func readURL(_ field: ConfigurationValue) -> String? {
+    private static func readCollectorURL(_ field: ConfigurationValue) -> String? {
         let expected = "the URL of an OTLP/HTTP collector, such as http://127.0.0.1:4318"
         guard let url = field.webURL(expecting: expected) else { return nil }
         if url.port == 4317 {
@@ -53,15 +53,15 @@ extension TracingSettings.Sampling {
     static func read(_ field: ConfigurationValue) -> Self? {
         var sample = Self()
         guard case .mapping = field.value else {
-            sample.ratePerMillion = readRate(field)
+            sample.ratePerMillion = readSamplingRate(field)
             return sample
         }
         guard let section = Section(field, keys: ["share", "header", "parent"]) else { return nil }
-        sample.ratePerMillion = section.readOptional("share", readRate)
+        sample.ratePerMillion = section.readOptional("share", readSamplingRate)
         sample.header = section.readOptional("header") { field in
             let expected = "a request header, such as x-trace"
             guard let name = field.text(expecting: expected) else { return nil }
-            guard NameSyntax.isToken(name) else {
+            guard NameSyntax.isHTTPToken(name) else {
                 field.failExpecting(expected)
                 return nil
             }
@@ -73,7 +73,7 @@ extension TracingSettings.Sampling {
         return sample
     }
 
-    private static func readRate(_ field: ConfigurationValue) -> Int? {
+    private static func readSamplingRate(_ field: ConfigurationValue) -> Int? {
         let expected = "a rate of 0% to 100%, such as 10% or 0.1%"
         guard let text = field.value.scalar else {
             field.failExpecting(expected)
@@ -112,7 +112,7 @@ extension Listener {
     }
 
     /// Returns the listener with unset sampling settings taken from `traces`; tracing is off without that section.
-    func traced(by traces: TracingSettings?) -> Self {
+    func inheritingTraceSampling(by traces: TracingSettings?) -> Self {
         var listener = self
         listener.sample = traces.flatMap { traces in self.sample?.inheriting(traces.sample) }
         return listener

@@ -10,9 +10,9 @@ extension ValueMap {
         let maps = entries.map { (entry: $0, map: read($0)) }
         let known = Dictionary(maps.map { ($0.map.name, $0.map) }, uniquingKeysWith: { first, _ in first })
         for (entry, map) in maps {
-            guard let cycle = map.cycle(among: known) else { continue }
+            guard let cycle = map.referenceCycle(among: known) else { continue }
             let chain = cycle.joined(separator: " needs ")
-            entry.failAtKey("has a circular reference: \(chain); remove one of these references")
+            entry.reportErrorAtKey("has a circular reference: \(chain); remove one of these references")
         }
         return maps.map(\.map)
     }
@@ -25,7 +25,7 @@ extension ValueMap {
             guard case .value(.map(let name), _)? = parts.first, parts.count == 1,
                 let index = maps.firstIndex(where: { $0.name == name })
             else { continue }
-            for value in maps[index].fixedValues where !value.isEmpty && !pools.contains(value) {
+            for value in maps[index].literalValues where !value.isEmpty && !pools.contains(value) {
                 field?.namedEntries("maps", limit: mapLimit)[index].field
                     .warn("no pool is named \(DiagnosticText.quoted(value)); requests that get it go to the next route")
             }
@@ -34,14 +34,14 @@ extension ValueMap {
 
     private static func read(_ entry: NamedConfigurationValue) -> ValueMap {
         var map = ValueMap(name: entry.name, key: "", tables: [])
-        if !NameSyntax.isName(entry.name) { entry.failAtKey("a map's name must be \(NameSyntax.nameRule)") }
+        if !NameSyntax.isValidName(entry.name) { entry.reportErrorAtKey("a map's name must be \(NameSyntax.nameRule)") }
         let kinds = Kind.allCases.map(\.rawValue)
         guard let section = Section(entry.field, keys: ["key"] + kinds + ["default", "ignore_case"]) else { return map }
         let key = section.required("key", #"what is looked up, such as "${host}""#)
-        map.key = key.flatMap(readKey) ?? ""
+        map.key = key.flatMap(readKeyTemplate) ?? ""
         map.ignoresCase = section.read("ignore_case", default: false) { $0.boolean() }
         map.tables = Kind.allCases.compactMap { kind in
-            section.readOptional(kind.rawValue) { kind.table($0, limit: entryLimit, ignoresCase: map.ignoresCase) }
+            section.readOptional(kind.rawValue) { kind.readTable($0, limit: entryLimit, ignoresCase: map.ignoresCase) }
         }
         if kinds.allSatisfy({ section.field($0) == nil }) {
             entry.field.fail("needs entries: one or several of \(kinds.joined(separator: ", "))")
@@ -53,21 +53,21 @@ extension ValueMap {
         return map
     }
 
-    private static func readKey(_ field: ConfigurationValue) -> String? {
+    private static func readKeyTemplate(_ field: ConfigurationValue) -> String? {
         let expected = #"a template with a variable, such as "${host}""#
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.contains("${") else {
-            field.failExpecting(expected, remedy: field.remedyForName(text))
+            field.failExpecting(expected, remedy: field.variableSyntaxHint(text))
             return nil
         }
         return field.keyTemplate(text)
     }
 
     /// The names along a reference cycle from this map back to itself; nil if there is none.
-    private func cycle(among maps: [String: ValueMap]) -> [String]? {
+    private func referenceCycle(among maps: [String: ValueMap]) -> [String]? {
         var seen: Set<String> = []
         func chain(from map: ValueMap) -> [String]? {
-            for next in map.dependencies {
+            for next in map.referencedMapNames {
                 if next == name { return [map.name, next] }
                 guard seen.insert(next).inserted, let other = maps[next], let rest = chain(from: other) else {
                     continue
@@ -86,17 +86,17 @@ extension ValueMap {
     }
 
     /// The distinct values that contain no variables.
-    private var fixedValues: [String] { Set(values.filter { !$0.contains("${") }).sorted() }
+    private var literalValues: [String] { Set(values.filter { !$0.contains("${") }).sorted() }
 
     /// The maps that this map's templates reference.
-    private var dependencies: [String] {
+    private var referencedMapNames: [String] {
         ([key] + values).lazy.filter { $0.contains("${map:") }.flatMap { Template($0).mapNames }
     }
 }
 
 extension ValueMap.Kind {
     /// Parses a map table with this match type, given as inline entries or as a file path.
-    fileprivate func table(_ field: ConfigurationValue, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
+    fileprivate func readTable(_ field: ConfigurationValue, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
         guard case .mapping = field.value else {
             guard
                 let path = field.absolutePath(
@@ -113,14 +113,14 @@ extension ValueMap.Kind {
         let entries = field.namedEntries("keys and values", limit: limit).compactMap { entry -> ValueMap.Entry? in
             var key = entry.field
             (key.value, key.location) = (.quoted(entry.name), entry.keyLocation)
-            guard isValid(key, entry.name) else { return nil }
+            guard isValidLookupKey(key, entry.name) else { return nil }
             return entry.field.mapValue(hasGroups: self == .regex).map { ValueMap.Entry(key: entry.name, value: $0) }
         }
         return ValueMap.Table(kind: self, source: .entries(entries))
     }
 
     /// Validates a map entry's lookup key for this match type, and reports any error.
-    private func isValid(_ key: ConfigurationValue, _ text: String) -> Bool {
+    private func isValidLookupKey(_ key: ConfigurationValue, _ text: String) -> Bool {
         switch self {
         case .exact: return true
         case .hosts: return Route.Host.read(key) != nil

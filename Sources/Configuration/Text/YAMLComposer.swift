@@ -14,11 +14,11 @@ struct YAMLComposer: ~Copyable {
 
     /// The root of the single document; nil if there is none.
     static func root(of yaml: String) throws(YAMLFailure) -> YAMLNode? {
-        var composer = YAMLComposer(parser: try parser(of: yaml))
-        return try composer.document()
+        var composer = YAMLComposer(parser: try makeParser(of: yaml))
+        return try composer.parseDocument()
     }
 
-    private static func parser(of yaml: String) throws(YAMLFailure) -> YAMLParser {
+    private static func makeParser(of yaml: String) throws(YAMLFailure) -> YAMLParser {
         do {
             return try YAMLParser(yaml)
         } catch {
@@ -30,10 +30,10 @@ struct YAMLComposer: ~Copyable {
         self.parser = parser
     }
 
-    private mutating func document() throws(YAMLFailure) -> YAMLNode? {
+    private mutating func parseDocument() throws(YAMLFailure) -> YAMLNode? {
         var root: YAMLNode?
         while true {
-            let event = try next()
+            let event = try nextEvent()
             switch event.kind {
             case .streamStart, .documentEnd:
                 break
@@ -41,14 +41,14 @@ struct YAMLComposer: ~Copyable {
                 return root
             case .documentStart:
                 guard root == nil else { throw .secondDocument(event.location) }
-                root = try node(try next(), depth: 1)
+                root = try parseNode(try nextEvent(), depth: 1)
             default:
                 preconditionFailure("libyaml emitted a value event outside a document")
             }
         }
     }
 
-    private mutating func next() throws(YAMLFailure) -> YAMLEvent {
+    private mutating func nextEvent() throws(YAMLFailure) -> YAMLEvent {
         do {
             return try parser.next()
         } catch {
@@ -56,7 +56,7 @@ struct YAMLComposer: ~Copyable {
         }
     }
 
-    private mutating func node(_ event: YAMLEvent, depth: Int) throws(YAMLFailure) -> YAMLNode {
+    private mutating func parseNode(_ event: YAMLEvent, depth: Int) throws(YAMLFailure) -> YAMLNode {
         var node = YAMLNode(content: .tooDeep, location: event.location)
         let isTooDeep = depth > Self.depthLimit
         switch event.kind {
@@ -67,40 +67,48 @@ struct YAMLComposer: ~Copyable {
             if !isTooDeep { node.content = .scalar(text: text, isPlain: isPlain) }
         case .sequenceStart(let properties):
             (node.anchor, node.tag) = (properties.anchor, properties.tag)
-            if isTooDeep { try skip(from: depth) } else { node.content = .sequence(try elements(depth: depth + 1)) }
+            if isTooDeep {
+                try skipCollection(from: depth)
+            } else {
+                node.content = .sequence(try parseSequence(depth: depth + 1))
+            }
         case .mappingStart(let properties):
             (node.anchor, node.tag) = (properties.anchor, properties.tag)
-            if isTooDeep { try skip(from: depth) } else { node.content = .mapping(try pairs(depth: depth + 1)) }
+            if isTooDeep {
+                try skipCollection(from: depth)
+            } else {
+                node.content = .mapping(try parseMapping(depth: depth + 1))
+            }
         case .streamStart, .streamEnd, .documentStart, .documentEnd, .sequenceEnd, .mappingEnd:
             preconditionFailure("libyaml emitted an end event where a value was expected")
         }
         return node
     }
 
-    private mutating func elements(depth: Int) throws(YAMLFailure) -> [YAMLNode] {
+    private mutating func parseSequence(depth: Int) throws(YAMLFailure) -> [YAMLNode] {
         var elements: [YAMLNode] = []
         while true {
-            let event = try next()
+            let event = try nextEvent()
             if case .sequenceEnd = event.kind { return elements }
-            elements.append(try node(event, depth: depth))
+            elements.append(try parseNode(event, depth: depth))
         }
     }
 
-    private mutating func pairs(depth: Int) throws(YAMLFailure) -> [(key: YAMLNode, value: YAMLNode)] {
+    private mutating func parseMapping(depth: Int) throws(YAMLFailure) -> [(key: YAMLNode, value: YAMLNode)] {
         var pairs: [(key: YAMLNode, value: YAMLNode)] = []
         while true {
-            let event = try next()
+            let event = try nextEvent()
             if case .mappingEnd = event.kind { return pairs }
-            let key = try node(event, depth: depth)
-            pairs.append((key, try node(try next(), depth: depth)))
+            let key = try parseNode(event, depth: depth)
+            pairs.append((key, try parseNode(try nextEvent(), depth: depth)))
         }
     }
 
     /// Skips the rest of the current sequence or mapping.
-    private mutating func skip(from depth: Int) throws(YAMLFailure) {
+    private mutating func skipCollection(from depth: Int) throws(YAMLFailure) {
         var level = depth
         while level >= depth {
-            let event = try next()
+            let event = try nextEvent()
             switch event.kind {
             case .sequenceStart, .mappingStart:
                 level += 1

@@ -61,7 +61,7 @@ package struct YAMLDocument: Sendable {
     }
 
     /// Decodes a file leniently, replacing invalid bytes, which mostly occur in comments.
-    package static func text(of bytes: [UInt8]) -> String {
+    package static func lenientlyDecodedText(of bytes: [UInt8]) -> String {
         let text = (try? SourceText.decoded(bytes)) ?? String(decoding: bytes, as: UTF8.self)
         return text.replacing("\r\n", with: "\n")
     }

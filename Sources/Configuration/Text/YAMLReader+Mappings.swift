@@ -5,7 +5,7 @@ extension YAMLReader {
     private struct RawEntry {
         var key: ConfigurationTree.Entry
         /// Whether the key is a merge key (`<<: *name`).
-        var isMerge: Bool
+        var isMergeKey: Bool
     }
 
     /// The entries of a mapping, keeping the last of any duplicate key.
@@ -15,11 +15,11 @@ extension YAMLReader {
         var written: [RawEntry] = []
         // Read in source order, since an alias may refer to any earlier anchor.
         for (key, value) in pairs {
-            let name = name(of: key, path: path, depth: depth)
-            let tree = tree(value, path: name.map { DiagnosticText.path(path, key: $0) } ?? path, depth: depth)
+            let name = keyString(of: key, path: path, depth: depth)
+            let tree = tree(value, path: name.map { DiagnosticText.keyPath(path, key: $0) } ?? path, depth: depth)
             guard let name else { continue }
             let entry = ConfigurationTree.Entry(key: name, keyLocation: sourceLocation(of: key), tree: tree)
-            written.append(RawEntry(key: entry, isMerge: Self.isMerge(key, value)))
+            written.append(RawEntry(key: entry, isMergeKey: Self.isMergeKey(key, value)))
         }
         let last = Dictionary(written.indices.map { (written[$0].key.key, $0) }, uniquingKeysWith: max)
         var entries: [ConfigurationTree.Entry] = []
@@ -27,9 +27,9 @@ extension YAMLReader {
         for (index, one) in written.enumerated() {
             if let other = last[one.key.key], other != index {
                 reportDuplicate(one, line: written[other].key.keyLocation.line, path: path)
-            } else if one.isMerge {
+            } else if one.isMergeKey {
                 // Explicit entries take precedence over merged ones (`<<`), and earlier merges over later ones.
-                entries += self.merged(one.key.tree, path: path)
+                entries += self.entriesToMerge(one.key.tree, path: path)
                     .filter { last[$0.key] == nil && merged.insert($0.key).inserted }
             } else {
                 entries.append(one.key)
@@ -39,15 +39,15 @@ extension YAMLReader {
     }
 
     private func reportDuplicate(_ one: RawEntry, line: Int, path: String) {
-        let remedy = one.isMerge ? "write one list, such as <<: [*one, *two]" : "keep one"
-        let path = DiagnosticText.path(path, key: one.key.key)
+        let remedy = one.isMergeKey ? "write one list, such as <<: [*one, *two]" : "keep one"
+        let path = DiagnosticText.keyPath(path, key: one.key.key)
         report.add("the key appears again on line \(line); \(remedy)", path: path, at: one.key.keyLocation)
     }
 
     /// Whether a key is a merge key.
     ///
     /// Without an alias as its value, `<<` is an ordinary key, such as a query parameter name.
-    private static func isMerge(_ key: YAMLNode, _ value: YAMLNode) -> Bool {
+    private static func isMergeKey(_ key: YAMLNode, _ value: YAMLNode) -> Bool {
         guard case .scalar("<<", isPlain: true) = key.content else { return false }
         switch value.content {
         case .alias: return true
@@ -57,13 +57,13 @@ extension YAMLReader {
     }
 
     /// The entries of a mapping, or of all mappings of a list.
-    private func merged(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
+    private func entriesToMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
         switch tree.value {
         case .mapping(let entries): return entries
         case .list(let elements):
             return elements.flatMap { element -> [ConfigurationTree.Entry] in
                 if case .list = element.value { return reportInvalidMerge(element, path: path) }
-                return merged(element, path: path)
+                return entriesToMerge(element, path: path)
             }
         case .plain, .quoted, .secret: return reportInvalidMerge(tree, path: path)
         case .invalid: return []
@@ -71,13 +71,13 @@ extension YAMLReader {
     }
 
     private func reportInvalidMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
-        let path = DiagnosticText.path(path, key: "<<")
+        let path = DiagnosticText.keyPath(path, key: "<<")
         report.add("must refer to a mapping, got \(tree.value.displayText)", path: path, at: tree.location)
         return []
     }
 
     /// The text of a key; reports an error and returns nil for a non-scalar.
-    private mutating func name(of key: YAMLNode, path: String, depth: Int) -> String? {
+    private mutating func keyString(of key: YAMLNode, path: String, depth: Int) -> String? {
         if case .scalar(let text, _) = key.content, key.anchor == nil, key.tag == nil { return text }
         let key = tree(key, path: path, depth: depth)
         switch key.value {

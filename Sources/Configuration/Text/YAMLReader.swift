@@ -83,7 +83,13 @@ struct YAMLReader {
         case .scalar(let text, let isPlain):
             guard hasSupportedTag(node, path: path) else { return .invalid }
             if isPlain { warnOfCurlyQuotes(of: text, path: path, at: sourceLocation(of: node)) }
-            return expander.value(of: text, isPlain: isPlain, path: path, at: sourceLocation(of: node), report: report)
+            return expander.expandedValue(
+                of: text,
+                isPlain: isPlain,
+                path: path,
+                at: sourceLocation(of: node),
+                report: report
+            )
         case .sequence(let elements):
             guard hasSupportedTag(node, path: path) else { return .invalid }
             var trees: [ConfigurationTree] = []
@@ -134,7 +140,7 @@ struct YAMLReader {
         guard let first = text.unicodeScalars.first, let last = text.unicodeScalars.last,
             HiddenCharacters.isCurlyQuote(first), HiddenCharacters.isCurlyQuote(last)
         else { return }
-        report.warnIfValid("the curly quotes are part of the value; use \" to quote it", path: path, at: location)
+        report.warnUnlessErrors("the curly quotes are part of the value; use \" to quote it", path: path, at: location)
     }
 
     /// Rejects tags, which would reintroduce YAML typing, except for the redundant `str`, `seq` and `map`.

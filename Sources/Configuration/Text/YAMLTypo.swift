@@ -24,13 +24,13 @@ struct YAMLTypo {
     }
 
     private init(unclosed begin: SourceLocation, in yaml: String) {
-        let quote = Self.rest(of: yaml, from: begin).prefix(1)
+        let quote = Self.restOfLine(of: yaml, from: begin).prefix(1)
         location = begin
         message = "the string that begins here has no closing \(quote) on its line"
     }
 
     private init(closedEarly begin: SourceLocation, in yaml: String) {
-        let quote = Self.rest(of: yaml, from: begin).prefix(1)
+        let quote = Self.restOfLine(of: yaml, from: begin).prefix(1)
         let inner = quote == "'" ? "''" : "\\\""
         location = begin
         message =
@@ -41,7 +41,7 @@ struct YAMLTypo {
     /// Detects a missing space after a key's colon, as in `pool:web`; nil otherwise.
     private init?(keyWithoutSpace begin: SourceLocation, in yaml: String) {
         let line = SourceText.line(begin.line, of: yaml).unicodeScalars
-        let rest = Self.rest(of: yaml, from: begin)
+        let rest = Self.restOfLine(of: yaml, from: begin)
         let key = rest.prefix { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }
         let value = rest.dropFirst(key.count)
         guard key.first?.isLetter == true, value.first == ":", let next = value.dropFirst().first, !next.isWhitespace
@@ -56,7 +56,7 @@ struct YAMLTypo {
         message = "put a space after the colon of \(DiagnosticText.quoted("\(key):"))"
     }
 
-    private static func rest(of yaml: String, from position: SourceLocation) -> String {
+    private static func restOfLine(of yaml: String, from position: SourceLocation) -> String {
         String(SourceText.line(position.line, of: yaml).unicodeScalars.dropFirst(position.column - 1))
     }
 }

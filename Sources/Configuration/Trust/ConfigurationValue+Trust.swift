@@ -1,7 +1,7 @@
 extension ConfigurationValue {
     /// Whether this configuration key may be set by its origin: a file, label, Kubernetes object or rollout.
     var isKeyAllowed: Bool {
-        let allowedKeys = sharedFragment == nil ? report.allowedKeys : AllowedKeys.rollout
+        let allowedKeys = sharedFragment == nil ? report.allowedKeys : AllowedConfigurationKeys.rollout
         return schemaPath.isEmpty || allowedKeys?.contains(schemaPath) != false
     }
 

@@ -9,7 +9,7 @@ import NIOHTTP1
 struct AdminAccessPolicy: Sendable {
     private typealias Rejection = RouteTable.Rejection
 
-    private let isSocket: Bool
+    private let isUnixSocket: Bool
     private let access: Configuration.AdminAccess
     /// The bearer tokens from `admin.token_file`, or nil if this address requires none.
     private let tokens: AdminTokens?
@@ -28,21 +28,21 @@ struct AdminAccessPolicy: Sendable {
         rolloutTokens: AdminTokens? = nil
     ) {
         self.rolloutTokens = rolloutTokens
-        isSocket = if case .unix = endpoint { true } else { false }
+        isUnixSocket = if case .unix = endpoint { true } else { false }
         self.access = access
-        self.tokens = isSocket ? nil : tokens
+        self.tokens = isUnixSocket ? nil : tokens
     }
 
     /// The reason commands are rejected at this address.
     ///
     /// Nil if clients that may read reports may also drain backends and set weights.
     var commandRejectionReason: String? {
-        guard !isSocket, access.commands == .socket else { return nil }
+        guard !isUnixSocket, access.commands == .socket else { return nil }
         return "commands are only accepted on a Unix socket, see admin.commands"
     }
 
     /// Whether callers are authenticated, by socket permissions or a token, and so may see client data.
-    var allowsClientData: Bool { isSocket || tokens != nil }
+    var allowsClientData: Bool { isUnixSocket || tokens != nil }
 
     /// Throws if the request is not allowed.
     ///
@@ -50,7 +50,7 @@ struct AdminAccessPolicy: Sendable {
     func check(_ request: ControlRequest, _ use: RouteTable.AccessLevel) throws(RouteTable.Rejection) {
         let isCommand = use == .command || use == .legacyCommand
         if isFromBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
-        guard !isSocket else { return }
+        guard !isUnixSocket else { return }
         guard use != .rollout else { return try checkRollout(request) }
         if isCommand, let commandRejectionReason { throw Rejection(.forbidden, commandRejectionReason) }
         if let tokens {
@@ -112,21 +112,21 @@ struct AdminAccessPolicy: Sendable {
     private func isTrusted(origin: String, at host: String) -> Bool {
         guard let scheme = ["http://", "https://"].first(where: { origin.hasPrefix($0) }) else { return false }
         let authority = origin.dropFirst(scheme.count).lowercased()
-        return authority == host.lowercased() || Self.name(in: authority).map { access.hosts.contains($0) } ?? false
+        return authority == host.lowercased() || Self.hostName(in: authority).map { access.hosts.contains($0) } ?? false
     }
 
     /// Whether the host is safe from DNS rebinding: an IP address, `localhost` or a name in `admin.hosts`.
     private func isTrusted(_ host: String) -> Bool {
-        Self.isIPOrLocalhost(host) || Self.name(in: host).map { access.hosts.contains($0) } ?? false
+        Self.isIPOrLocalhost(host) || Self.hostName(in: host).map { access.hosts.contains($0) } ?? false
     }
 
     /// Whether a `Host` is an IP address or `localhost`, neither of which is resolved through DNS.
     static func isIPOrLocalhost(_ host: String) -> Bool {
         if case .ip? = endpoint(in: host) { return true }
-        return name(in: host) == "localhost"
+        return hostName(in: host) == "localhost"
     }
 
-    private static func name(in host: String) -> String? {
+    private static func hostName(in host: String) -> String? {
         guard case .host(let name, _)? = endpoint(in: host) else { return nil }
         return (name.hasSuffix(".") ? String(name.dropLast()) : name).lowercased()
     }

@@ -5,9 +5,9 @@ import Base
 /// Multiple tokens allow gradual rotation. Errors never include the file's content.
 package enum TokenFile {
     /// The maximum number of tokens in a file.
-    private static let maxCount = 16
+    private static let maxTokenCount = 16
     /// The maximum token size in bytes, which keeps the request head below its limit.
-    private static let maxSize = 1_024
+    private static let maxTokenSize = 1_024
     /// The maximum file size in bytes, with room for all tokens and comments.
     private static let maxFileSize = 1 << 20
 
@@ -33,16 +33,16 @@ package enum TokenFile {
         guard bytes.count <= maxFileSize else {
             throw LoadError(description: "\(path): is larger than \(maxFileSize >> 10) KiB; specify a token file")
         }
-        return try tokens(in: bytes, of: path)
+        return try parseTokens(in: bytes, of: path)
     }
 
-    static func tokens(in bytes: [UInt8], of path: String) throws(LoadError) -> [String] {
+    static func parseTokens(in bytes: [UInt8], of path: String) throws(LoadError) -> [String] {
         var tokens: [String] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
-            let text = trimmed(line)
+            let text = trimmingWhitespace(line)
             guard let first = text.first, first != UInt8(ascii: "#") else { continue }
-            guard text.count <= maxSize, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
-                let rule = "a token must be 1 to \(maxSize) printable ASCII characters without spaces"
+            guard text.count <= maxTokenSize, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
+                let rule = "a token must be 1 to \(maxTokenSize) printable ASCII characters without spaces"
                 throw LoadError(description: "\(path):\(index + 1): \(rule), one per line")
             }
             tokens.append(String(decoding: text, as: UTF8.self))
@@ -50,13 +50,13 @@ package enum TokenFile {
         guard !tokens.isEmpty else {
             throw LoadError(description: "\(path): contains no token; generate one with apus keygen")
         }
-        guard tokens.count <= maxCount else {
-            throw LoadError(description: "\(path): must have at most \(maxCount) tokens, got \(tokens.count)")
+        guard tokens.count <= maxTokenCount else {
+            throw LoadError(description: "\(path): must have at most \(maxTokenCount) tokens, got \(tokens.count)")
         }
         return tokens
     }
 
-    private static func trimmed(_ line: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
+    private static func trimmingWhitespace(_ line: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
         let isSpace = { (byte: UInt8) in byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || byte == 0x0D }
         var line = line.drop(while: isSpace)
         while let last = line.last, isSpace(last) { line.removeLast() }

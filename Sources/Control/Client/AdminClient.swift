@@ -63,7 +63,7 @@ package struct AdminClient: Sendable {
 
     /// Removes a dead or departed member from the cluster's member list.
     package func forgetMember(_ name: String) throws(AdminClientError) {
-        _ = try body(of: exchange(command: "DELETE", MemberPath.text(name), "{}"))
+        _ = try successBody(of: sendRequest(command: "DELETE", MemberPath.encodedPath(name), "{}"))
     }
 
     /// Fetches `/v1/additions`, the backends that operators added to or removed from pools.
@@ -79,7 +79,7 @@ package struct AdminClient: Sendable {
     /// Removes all overrides of a backend.
     package func removeOverrides(pool: String, backend: String) throws(AdminClientError) {
         let body = OverrideRoutes.encodeBody(pool: pool, backend: backend)
-        _ = try self.body(of: exchange(command: "DELETE", "/v1/decisions", body))
+        _ = try self.successBody(of: sendRequest(command: "DELETE", "/v1/decisions", body))
     }
 
     package func certificates() throws(AdminClientError) -> [CertificateReport] {
@@ -88,7 +88,7 @@ package struct AdminClient: Sendable {
 
     /// Makes the node order a new ACME certificate for a domain name.
     package func renewCertificate(_ name: String) throws(AdminClientError) {
-        _ = try body(of: exchange(command: "POST", RenewalPath.text(name), "{}"))
+        _ = try successBody(of: sendRequest(command: "POST", CertificateRenewalPath.encodedPath(name), "{}"))
     }
 
     /// Adds a backend to a pool, or removes one.
@@ -100,19 +100,19 @@ package struct AdminClient: Sendable {
         let body = BackendListCommandBody.encode(command)
         let response =
             switch command.change {
-            case .add: try exchange(command: "POST", BackendListPath.text(command.pool), body)
+            case .add: try sendRequest(command: "POST", BackendListPath.encodedPath(command.pool), body)
             case .remove:
-                try exchange(command: "DELETE", BackendPath(pool: command.pool, backend: command.backend).text, body)
+                try sendRequest(command: "DELETE", BackendPath(pool: command.pool, backend: command.backend).text, body)
             }
-        return try decode(BackendListResponse.self, from: self.body(of: response))
+        return try decode(BackendListResponse.self, from: self.successBody(of: response))
     }
 
     /// Runs a connectivity check between all members, which takes a few seconds.
     ///
     /// - Returns: The raw JSON and the decoded report.
     /// - Throws: ``AdminClientError``, with `rejected` if the node is not in a cluster.
-    package func checkMembers() throws(AdminClientError) -> (json: [UInt8], report: ConnectivityReport) {
-        let json = try body(of: exchange(command: "POST", "/v1/members/check", "{}"))
+    package func checkConnectivity() throws(AdminClientError) -> (json: [UInt8], report: ConnectivityReport) {
+        let json = try successBody(of: sendRequest(command: "POST", "/v1/members/check", "{}"))
         return (json, try decode(ConnectivityReport.self, from: json))
     }
 
@@ -130,27 +130,27 @@ package struct AdminClient: Sendable {
     /// - Returns: The result of the reload.
     /// - Throws: ``AdminClientError``, with `rejected` if the node cannot reload now.
     package func reload() throws(AdminClientError) -> ReloadResponse {
-        let response = try exchange(command: "POST", "/v1/reload", "{}")
+        let response = try sendRequest(command: "POST", "/v1/reload", "{}")
         if response.status == 422, let document = try? JSONDocument.decode(ErrorDocument.self, from: response.body),
             let reasons = document.error.reasons
         {
             return .rejected(reasons)
         }
-        return .applied(try decode(StatusReport.self, from: body(of: response)))
+        return .applied(try decode(StatusReport.self, from: successBody(of: response)))
     }
 
     /// Sends a GET request and returns the response body.
     ///
     /// Throws unless the status is 200.
     package func get(_ path: String) throws(AdminClientError) -> [UInt8] {
-        try body(of: forward("GET", path, nil))
+        try successBody(of: forward("GET", path, nil))
     }
 
     /// Sends a PUT request with a JSON body and returns the response body.
     ///
     /// Throws unless the status is 200.
     package func put(_ path: String, _ json: String) throws(AdminClientError) -> [UInt8] {
-        try body(of: exchange(command: "PUT", path, json))
+        try successBody(of: sendRequest(command: "PUT", path, json))
     }
 
     /// Fetches and decodes the JSON document at a path.
@@ -164,7 +164,7 @@ package struct AdminClient: Sendable {
     {
         // Commands contain only strings and integers, so encoding cannot fail.
         let json = String(decoding: (try? JSONDocument.encode(command)) ?? [], as: UTF8.self)
-        return try decode(Value.self, from: body(of: exchange(command: method, path, json)))
+        return try decode(Value.self, from: successBody(of: sendRequest(command: method, path, json)))
     }
 
     /// Forwards a request to the node.
@@ -176,24 +176,24 @@ package struct AdminClient: Sendable {
     /// - Returns: The unmodified response, whatever its status.
     /// - Throws: ``AdminClientError`` if no response arrives.
     func forward(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminResponse {
-        if let json { return try exchange(command: method, target, json) }
-        return try exchange(
+        if let json { return try sendRequest(command: method, target, json) }
+        return try sendRequest(
             "\(method) \(target) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\nConnection: close\r\n\r\n"
         )
     }
 
-    private func exchange(
+    private func sendRequest(
         command method: String,
         _ path: String,
         _ json: String
     ) throws(AdminClientError) -> AdminResponse {
-        try exchange(
+        try sendRequest(
             "\(method) \(path) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\n"
                 + "Content-Type: application/json\r\nContent-Length: \(json.utf8.count)\r\nConnection: close\r\n\r\n\(json)"
         )
     }
 
-    private func exchange(_ request: String) throws(AdminClientError) -> AdminResponse {
+    private func sendRequest(_ request: String) throws(AdminClientError) -> AdminResponse {
         do {
             let socket = try BlockingSocket(to: endpoint, timeout: timeout)
             try socket.send(Array(request.utf8))
@@ -218,7 +218,7 @@ package struct AdminClient: Sendable {
         }
     }
 
-    private func body(of response: AdminResponse) throws(AdminClientError) -> [UInt8] {
+    private func successBody(of response: AdminResponse) throws(AdminClientError) -> [UInt8] {
         guard response.status == 200 else {
             let document = try? JSONDocument.decode(ErrorDocument.self, from: response.body)
             throw .rejected(status: response.status, message: document?.error.message ?? "no reason given")

@@ -27,7 +27,7 @@ struct BlockingSocket: ~Copyable {
     /// `timeout` applies to connecting and to each read and write.
     init(to endpoint: Endpoint, timeout: Duration) throws(Failure) {
         var failure = Failure.resolution("no address")
-        for address in try Self.addresses(of: endpoint) {
+        for address in try Self.resolveAddresses(of: endpoint) {
             let descriptor = socket(address.family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
             guard descriptor >= 0 else { throw .system(errno) }
             Self.setTimeout(timeout, on: descriptor)
@@ -77,7 +77,7 @@ struct BlockingSocket: ~Copyable {
         setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &value, size)
     }
 
-    private static func addresses(of endpoint: Endpoint) throws(Failure) -> [SocketAddressBytes] {
+    private static func resolveAddresses(of endpoint: Endpoint) throws(Failure) -> [SocketAddressBytes] {
         switch endpoint {
         case .unix(let path):
             guard let address = SocketAddressBytes(unixPath: path) else { throw .pathTooLong }

@@ -79,6 +79,6 @@ package protocol BanAdmin: Sendable {
     /// Returns the newest bans, or those of one client.
     ///
     /// Returns nil if `client` is not an address, network or key.
-    func report(client: String?, most: Int) async -> BansDocument?
+    func report(client: String?, maxCount: Int) async -> BansDocument?
     func execute(_ order: BanRequest) async -> CommandOutcome
 }

@@ -7,11 +7,11 @@ enum BanRoutes {
     static let path = "/v1/bans"
     private static let exampleBody = #"{"client": "192.0.2.7", "expires": "1h"}"#
 
-    static func all(_ admin: any BanAdmin) -> [RouteTable.Entry] {
+    static func routes(_ admin: any BanAdmin) -> [RouteTable.Entry] {
         let list = RouteTable.Entry(method: .GET, path: .exactly(path), accessLevel: .clientData) { request in
             let query = try Query(request.query, keys: ["client", "most"])
-            let most = min(query["most"].flatMap { Int($0) } ?? 1_000, 50_000)
-            guard let report = await admin.report(client: query["client"], most: max(0, most)) else {
+            let maxCount = min(query["most"].flatMap { Int($0) } ?? 1_000, 50_000)
+            guard let report = await admin.report(client: query["client"], maxCount: max(0, maxCount)) else {
                 throw RouteTable.Rejection(
                     .badRequest,
                     "'client' must be an address, a network or a key from the ban list"
@@ -21,11 +21,11 @@ enum BanRoutes {
         }
         return [list]
             + [HTTPMethod.POST, .DELETE].map { method in
-                CommandRoutes.command(method, .exactly(path)) { request in
+                CommandRoutes.commandRoute(method, .exactly(path)) { request in
                     let banRequest = try parseBanRequest(request)
                     let outcome = await admin.execute(banRequest)
                     try CommandRoutes.throwIfFailed(outcome)
-                    var report = await admin.report(client: banRequest.client, most: 1) ?? BansDocument()
+                    var report = await admin.report(client: banRequest.client, maxCount: 1) ?? BansDocument()
                     report.persistenceError = outcome.persistenceError
                     return try .json(report)
                 }
@@ -84,8 +84,8 @@ extension AdminClient {
     }
 
     /// The request path that lists the newest bans, or those of one client.
-    package static func bansPath(client: String?, most: Int) -> String {
-        "\(BanRoutes.path)?most=\(most)" + (client.map { "&client=\(AdminPathSegment.encoded($0))" } ?? "")
+    package static func bansPath(client: String?, maxCount: Int) -> String {
+        "\(BanRoutes.path)?most=\(maxCount)" + (client.map { "&client=\(AdminPathSegment.encoded($0))" } ?? "")
     }
 
     /// Sends a ban request and returns the client's resulting bans.

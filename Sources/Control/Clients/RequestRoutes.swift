@@ -9,23 +9,23 @@ enum RequestRoutes {
 
     static let paths = (requests: "/v1/requests", top: "/v1/top")
 
-    static func all(_ inspector: any RequestInspector) -> [RouteTable.Entry] {
+    static func routes(_ inspector: any RequestInspector) -> [RouteTable.Entry] {
         [
             .init(method: .GET, path: .exactly(paths.requests), accessLevel: .clientData) { request in
-                let sample = await inspector.requests(try filter(request.query))
+                let sample = await inspector.requests(try parseFilter(request.query))
                 guard !sample.isRejected else {
                     throw Rejection(.serviceUnavailable, "too many clients are tailing requests; stop one")
                 }
                 return try .json(sample)
             },
             .init(method: .GET, path: .exactly(paths.top), accessLevel: .clientData) { request in
-                let most = try Query(request.query, keys: ["most"])["most"].flatMap { Int($0) } ?? 10
-                return try .json(await inspector.top(most: min(max(most, 1), 100)))
+                let maxCount = try Query(request.query, keys: ["most"])["most"].flatMap { Int($0) } ?? 10
+                return try .json(await inspector.top(maxCount: min(max(maxCount, 1), 100)))
             },
         ]
     }
 
-    private static func filter(_ text: String) throws(RouteTable.Rejection) -> RequestFilter {
+    private static func parseFilter(_ text: String) throws(RouteTable.Rejection) -> RequestFilter {
         let query = try Query(text, keys: ["watch", "pool", "status", "path", "client", "slower"])
         guard let watch = query["watch"].flatMap({ UInt64($0) }) else {
             throw Rejection(.badRequest, "'watch' must be a numeric ID that stays the same across polls")
@@ -68,7 +68,7 @@ extension AdminClient {
     }
 
     /// Fetches `/v1/top`.
-    package func top(most: Int) throws(AdminClientError) -> TopReport {
-        try read(TopReport.self, at: "\(RequestRoutes.paths.top)?most=\(most)")
+    package func top(maxCount: Int) throws(AdminClientError) -> TopReport {
+        try read(TopReport.self, at: "\(RequestRoutes.paths.top)?most=\(maxCount)")
     }
 }

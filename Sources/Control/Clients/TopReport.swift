@@ -26,13 +26,13 @@ package struct TopReport: Sendable, Equatable, Codable {
 
         private enum CodingKeys: String, CodingKey { case rows, error }
 
-        fileprivate init(_ top: TopCounts, most: Int) {
-            (rows, error) = (top.top(most).map { Row(name: $0.key, requests: $0.value) }, top.error)
+        fileprivate init(_ top: TopCounts, maxCount: Int) {
+            (rows, error) = (top.top(maxCount).map { Row(name: $0.key, requests: $0.value) }, top.error)
         }
     }
 
     /// The window length in minutes, including the current one.
-    package var minutes = TopTrafficHistory.count
+    package var minutes = TopTrafficHistory.retainedMinuteCount
     package var requests: Int
     package var clients: List
     package var paths: List
@@ -45,11 +45,12 @@ package struct TopReport: Sendable, Equatable, Codable {
     }
 
     /// Creates a report with at most `most` rows per list.
-    package init(_ top: TopTrafficHistory, missingMembers: [String], most: Int) {
+    package init(_ top: TopTrafficHistory, missingMembers: [String], maxCount: Int) {
         let sum = top.minutes.reduce(into: TopTraffic()) { $0.add($1) }
         (requests, self.missingMembers) = (sum.requests, missingMembers)
         (clients, paths, failures) = (
-            List(sum.clients, most: most), List(sum.paths, most: most), List(sum.failures, most: most)
+            List(sum.clients, maxCount: maxCount), List(sum.paths, maxCount: maxCount),
+            List(sum.failures, maxCount: maxCount)
         )
         for (index, row) in clients.rows.enumerated() {
             clients.rows[index].failures = min(row.requests, sum.failingClients.counts[row.name] ?? 0)
@@ -64,5 +65,5 @@ package protocol RequestInspector: Sendable {
     ///
     /// The first poll starts the watch.
     func requests(_ filter: RequestFilter) async -> RequestSample
-    func top(most: Int) async -> TopReport
+    func top(maxCount: Int) async -> TopReport
 }

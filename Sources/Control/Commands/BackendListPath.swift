@@ -6,10 +6,10 @@ enum BackendListPath {
     /// Whether a path has the form `/v1/pools/{pool}/backends`, without validating the pool name.
     static func matches(_ path: String) -> Bool { poolSegment(of: path) != nil }
 
-    static func text(_ pool: String) -> String { prefix + AdminPathSegment.encoded(pool) + suffix }
+    static func encodedPath(_ pool: String) -> String { prefix + AdminPathSegment.encoded(pool) + suffix }
 
     /// Extracts and percent-decodes the pool name from a backend list path.
-    static func pool(in path: String) throws(CommandBody.ParseError) -> String {
+    static func poolName(in path: String) throws(CommandBody.ParseError) -> String {
         guard let name = poolSegment(of: path).flatMap(AdminPathSegment.decoded) else {
             throw AdminPathSegment.decodingError
         }

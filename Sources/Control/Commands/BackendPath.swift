@@ -4,7 +4,7 @@
 /// Parsing accepts a literal `/`, because the backend name is the rest of the path.
 struct BackendPath: Equatable {
     private static let prefix = "/v1/pools/"
-    private static let middle = "/backends/"
+    private static let backendsSegment = "/backends/"
 
     var pool: String
     var backend: String
@@ -30,14 +30,14 @@ struct BackendPath: Equatable {
     static func matches(_ path: String) -> Bool { parts(of: path) != nil }
 
     var text: String {
-        Self.prefix + AdminPathSegment.encoded(pool) + Self.middle + AdminPathSegment.encoded(backend)
+        Self.prefix + AdminPathSegment.encoded(pool) + Self.backendsSegment + AdminPathSegment.encoded(backend)
     }
 
     private static func parts(of path: String) -> (pool: Substring, backend: Substring)? {
         guard path.hasPrefix(prefix) else { return nil }
         let rest = path.dropFirst(prefix.count)
-        guard let slash = rest.firstIndex(of: "/"), rest[slash...].hasPrefix(middle) else { return nil }
-        let backend = rest[slash...].dropFirst(middle.count)
+        guard let slash = rest.firstIndex(of: "/"), rest[slash...].hasPrefix(backendsSegment) else { return nil }
+        let backend = rest[slash...].dropFirst(backendsSegment.count)
         return slash == rest.startIndex || backend.isEmpty ? nil : (rest[..<slash], backend)
     }
 }

@@ -5,9 +5,9 @@ enum MemberPath {
     /// Whether a path has the form `/v1/members/{member}`, without validating the member name.
     static func matches(_ path: String) -> Bool { path.hasPrefix(prefix) && path.count > prefix.count }
 
-    static func text(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) }
+    static func encodedPath(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) }
 
-    static func name(in path: String) throws(CommandBody.ParseError) -> String {
+    static func memberName(in path: String) throws(CommandBody.ParseError) -> String {
         guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count)) else {
             throw AdminPathSegment.decodingError
         }

@@ -10,10 +10,10 @@ enum DashboardRoutes {
     /// The maximum number of event stream clients.
     ///
     /// Each one makes the node query the cluster once per second.
-    private static let maxWatchers = 32
+    private static let maxEventStreamClients = 32
 
-    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
-        let watchers = DashboardClientLimiter(max: maxWatchers)
+    static func routes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+        let watchers = DashboardClientLimiter(max: maxEventStreamClients)
         let files = DashboardAsset.all.map { file in
             RouteTable.Entry(method: .GET, path: .exactly(file.path), accessLevel: .dashboardAsset) { _ in .asset(file)
             }
@@ -26,7 +26,7 @@ enum DashboardRoutes {
                 let query = try Query(request.query, keys: ["member", "pool", "backend", "after"])
                 let parameters = TimeSeriesQuery(
                     member: query["member"],
-                    backend: try backend(query),
+                    backend: try parseBackendSubject(query),
                     after: query["after"].flatMap { UInt64($0) } ?? 0
                 )
                 return try .json(TimeSeriesDocument(await sources.timeSeries(parameters)))
@@ -34,7 +34,10 @@ enum DashboardRoutes {
             .init(method: .GET, path: .exactly("/v1/cluster/events"), accessLevel: .report) { request in
                 try checkSameOrigin(request)
                 guard let slot = watchers.acquire() else {
-                    throw Rejection(.serviceUnavailable, "\(maxWatchers) dashboards are open on this node; close one")
+                    throw Rejection(
+                        .serviceUnavailable,
+                        "\(maxEventStreamClients) dashboards are open on this node; close one"
+                    )
                 }
                 let first = try await overview(request, sources)
                 return .eventStream(first) {
@@ -48,7 +51,7 @@ enum DashboardRoutes {
 
     private static func overview(_ request: ControlRequest, _ sources: AdminHandlers) async throws -> ControlResponse {
         let query = try Query(request.query, keys: ["member", "pool"])
-        let pools = query.all("pool")
+        let pools = query.allValues("pool")
         // No pool has an empty name, so `pool=` selects no backends.
         let parameters = OverviewQuery(member: query["member"], pools: pools.isEmpty ? nil : Set(pools))
         guard var overview = await sources.overview(parameters) else {
@@ -59,7 +62,7 @@ enum DashboardRoutes {
         return try .json(overview)
     }
 
-    private static func backend(_ query: Query) throws(RouteTable.Rejection) -> TrafficSubject? {
+    private static func parseBackendSubject(_ query: Query) throws(RouteTable.Rejection) -> TrafficSubject? {
         switch (query["pool"], query["backend"]) {
         case (nil, nil): return nil
         case (let pool?, let backend?): return TrafficSubject(.backend, pool, backend)

@@ -6,7 +6,7 @@ import NIOHTTP1
 /// same IP address never receive the cookie, because only the link contains that prefix.
 struct DashboardSession: Sendable {
     /// The result of authorizing a request.
-    enum Verdict: Equatable {
+    enum AuthorizationResult: Equatable {
         /// Forward the request to this path on the node.
         case forward(path: String)
         /// The link was opened.
@@ -42,7 +42,7 @@ struct DashboardSession: Sendable {
     /// The `Set-Cookie` value, which scripts and other sites cannot use.
     var cookie: String { "apus=\(secret); Path=\(pathPrefix); HttpOnly; SameSite=Strict" }
 
-    mutating func authorize(_ request: ControlRequest) -> Verdict {
+    mutating func authorize(_ request: ControlRequest) -> AuthorizationResult {
         let hosts = request.headers["Host"]
         // Prevents DNS rebinding.
         guard hosts.count == 1, let host = hosts.first, AdminAccessPolicy.isIPOrLocalhost(host) else {
@@ -54,11 +54,11 @@ struct DashboardSession: Sendable {
         let hasValidCookie = request.headers["Cookie"].contains { header in
             header.split(separator: ";").contains { pair in
                 let pair = pair.drop { $0 == " " }
-                return pair.hasPrefix("apus=") && isEqual(secret, pair.dropFirst("apus=".count))
+                return pair.hasPrefix("apus=") && constantTimeEquals(secret, pair.dropFirst("apus=".count))
             }
         }
         if request.method == .GET, request.path == pathPrefix, request.query.hasPrefix("key=") {
-            if let key, isEqual(key, request.query.dropFirst("key=".count)) {
+            if let key, constantTimeEquals(key, request.query.dropFirst("key=".count)) {
                 self.key = nil
                 return .startSession
             }
@@ -80,7 +80,7 @@ struct DashboardSession: Sendable {
         return request.method == .GET && origins.isEmpty || origins == ["http://\(host)"]
     }
 
-    private func isEqual(_ expected: String, _ given: Substring) -> Bool {
+    private func constantTimeEquals(_ expected: String, _ given: Substring) -> Bool {
         AdminTokens.constantTimeEquals(Array(expected.utf8), Array(given.utf8))
     }
 

@@ -28,5 +28,5 @@ struct Query {
     /// The first value of a key, or nil if it is missing or empty.
     subscript(key: String) -> String? { values[key]?.first.flatMap { $0.isEmpty ? nil : $0 } }
 
-    func all(_ key: String) -> [String] { values[key] ?? [] }
+    func allValues(_ key: String) -> [String] { values[key] ?? [] }
 }

@@ -10,7 +10,12 @@ package enum ProcessMetrics {
                 name: "apus_build_info",
                 help: "Build information; the value is always 1.",
                 kind: .gauge,
-                samples: [.init([.init("version", BuildInfo.version), .init("build", BuildInfo.build)], .integer(1))]
+                samples: [
+                    .init(
+                        [.init("version", BuildInfo.version), .init("build", BuildInfo.buildDescription)],
+                        .integer(1)
+                    )
+                ]
             )
         ]
         if let stat = contents(of: "/proc/self/stat").flatMap(ProcessStat.init(line:)) {

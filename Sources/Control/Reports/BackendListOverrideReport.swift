@@ -8,7 +8,7 @@ package struct BackendListOverrideReport: Sendable, Equatable, JSONRecord {
     /// The node on which the override was made.
     package var origin = ""
     /// Seconds until the override expires, or nil for never.
-    package var expiresSeconds: Double?
+    package var secondsUntilExpiry: Double?
 
     package enum Change: String, Sendable, Equatable, Codable {
         case added = "added"
@@ -23,14 +23,14 @@ package struct BackendListOverrideReport: Sendable, Equatable, JSONRecord {
         change: Change,
         weight: Int? = nil,
         origin: String,
-        expiresSeconds: Double? = nil
+        secondsUntilExpiry: Double? = nil
     ) {
         self.pool = pool
         self.address = address
         self.change = change
         self.weight = weight
         self.origin = origin
-        self.expiresSeconds = expiresSeconds
+        self.secondsUntilExpiry = secondsUntilExpiry
     }
 
     package mutating func fields(_ json: inout JSONFields) throws {
@@ -39,7 +39,7 @@ package struct BackendListOverrideReport: Sendable, Equatable, JSONRecord {
         try json.value("change", &change)
         try json.nullable("weight", &weight)
         try json.value("origin", &origin)
-        try json.nullable("expires_seconds", &expiresSeconds)
+        try json.nullable("expires_seconds", &secondsUntilExpiry)
     }
 }
 

@@ -6,11 +6,11 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     /// Seconds until the current certificate expires.
     ///
     /// Negative if it has expired, nil if there is none.
-    package var expiresSeconds: Int?
+    package var secondsUntilExpiry: Int?
     /// Seconds until the next ACME order, or 0 if renewal is due.
-    package var renewalSeconds: Int?
+    package var secondsUntilRenewal: Int?
     /// The member that is currently ordering a certificate, if any.
-    package var orderedBy: String?
+    package var orderingMember: String?
     /// The number of failed attempts since the last issuance.
     package var failures = 0
     /// The error of the last attempt, if it failed.
@@ -23,18 +23,18 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     package init(
         name: String,
         issuer: String?,
-        expiresSeconds: Int?,
-        renewalSeconds: Int?,
-        orderedBy: String?,
+        secondsUntilExpiry: Int?,
+        secondsUntilRenewal: Int?,
+        orderingMember: String?,
         failures: Int,
         error: String?,
         challengeType: String? = nil
     ) {
         self.name = name
         self.issuer = issuer
-        self.expiresSeconds = expiresSeconds
-        self.renewalSeconds = renewalSeconds
-        self.orderedBy = orderedBy
+        self.secondsUntilExpiry = secondsUntilExpiry
+        self.secondsUntilRenewal = secondsUntilRenewal
+        self.orderingMember = orderingMember
         self.failures = failures
         self.error = error
         self.challengeType = challengeType
@@ -43,9 +43,9 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     package mutating func fields(_ json: inout JSONFields) throws {
         try json.value("name", &name)
         try json.nullable("issuer", &issuer)
-        try json.nullable("expires_seconds", &expiresSeconds)
-        try json.nullable("next_seconds", &renewalSeconds)
-        try json.nullable("ordered_by", &orderedBy)
+        try json.nullable("expires_seconds", &secondsUntilExpiry)
+        try json.nullable("next_seconds", &secondsUntilRenewal)
+        try json.nullable("ordered_by", &orderingMember)
         try json.value("failures", &failures)
         try json.nullable("error", &error)
         try json.optional("proof", &challengeType)

@@ -28,7 +28,7 @@ struct JSONBuffer {
 
     // MARK: Objects and arrays
 
-    mutating func begin(isObject: Bool) {
+    mutating func beginContainer(isObject: Bool) {
         openContainers.append(OpenContainer(isObject: isObject, start: bytes.count, firstMember: members.count))
         bytes.append(UInt8(ascii: isObject ? "{" : "["))
     }
@@ -37,7 +37,7 @@ struct JSONBuffer {
     ///
     /// The caller must write the value next.
     mutating func beginMember(_ key: String, depth: Int) {
-        end(downTo: depth)
+        closeContainers(downTo: depth)
         endMember()
         let start = bytes.count
         append(key)
@@ -49,12 +49,12 @@ struct JSONBuffer {
     ///
     /// The caller must write the value next.
     mutating func beginElement(depth: Int) {
-        end(downTo: depth)
+        closeContainers(downTo: depth)
         if bytes.count > openContainers[depth - 1].start + 1 { bytes.append(UInt8(ascii: ",")) }
     }
 
     /// Closes open containers until `depth` remain.
-    mutating func end(downTo depth: Int) {
+    mutating func closeContainers(downTo depth: Int) {
         precondition(depth <= openContainers.count, "a container was used after its parent")
         while let last = openContainers.last, openContainers.count > depth {
             if last.isObject { endObject(last) } else { bytes.append(UInt8(ascii: "]")) }
@@ -96,7 +96,7 @@ struct JSONBuffer {
         bytes.append(UInt8(ascii: "\""))
         var string = string
         let isPlain = string.withUTF8 { text in
-            guard text.allSatisfy(Self.isPlain) else { return false }
+            guard text.allSatisfy(Self.needsNoEscaping) else { return false }
             bytes += text
             return true
         }
@@ -104,7 +104,7 @@ struct JSONBuffer {
         bytes.append(UInt8(ascii: "\""))
     }
 
-    private static func isPlain(_ byte: UInt8) -> Bool {
+    private static func needsNoEscaping(_ byte: UInt8) -> Bool {
         (0x20..<0x7F).contains(byte) && byte != UInt8(ascii: "\"") && byte != UInt8(ascii: "\\")
     }
 

@@ -9,7 +9,9 @@ enum JSONDocument {
     /// Decodes a value, or throws `DecodingError`.
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws -> Value {
         let decoder = JSONDecoder()
-        if let key = JSONFields.trafficKey, type is any TrafficDocument.Type { decoder.userInfo[key] = true }
+        if let key = JSONFields.includesTrafficUserInfoKey, type is any TrafficDocument.Type {
+            decoder.userInfo[key] = true
+        }
         return try decoder.decode(type, from: Data(bytes))
     }
 }

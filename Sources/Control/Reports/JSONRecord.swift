@@ -40,7 +40,7 @@ package struct JSONFields {
         init?(intValue: Int) { nil }
     }
 
-    static let trafficKey = CodingUserInfoKey(rawValue: "traffic")
+    static let includesTrafficUserInfoKey = CodingUserInfoKey(rawValue: "traffic")
 
     /// Whether the object is a part of a ``TrafficDocument``.
     let includesTraffic: Bool
@@ -49,7 +49,7 @@ package struct JSONFields {
     private var output: (writer: JSONWriter, depth: Int)?
 
     fileprivate init(_ decoder: any Decoder) throws {
-        includesTraffic = Self.trafficKey.map { decoder.userInfo[$0] != nil } ?? false
+        includesTraffic = Self.includesTrafficUserInfoKey.map { decoder.userInfo[$0] != nil } ?? false
         input = try decoder.container(keyedBy: Key.self)
     }
 

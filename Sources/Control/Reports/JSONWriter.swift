@@ -24,7 +24,7 @@ final class JSONWriter: Encoder {
 
     /// Begins an object, whose members ``encode(_:for:depth:)`` writes; returns its depth.
     func beginObject() -> Int {
-        buffer.begin(isObject: true)
+        buffer.beginContainer(isObject: true)
         return buffer.depth
     }
 
@@ -39,7 +39,7 @@ final class JSONWriter: Encoder {
     }
 
     func unkeyedContainer() -> any UnkeyedEncodingContainer {
-        buffer.begin(isObject: false)
+        buffer.beginContainer(isObject: false)
         return JSONArrayWriter(writer: self, depth: buffer.depth)
     }
 
@@ -76,7 +76,7 @@ extension JSONWriter: SingleValueEncodingContainer {
     func encode(_ value: some Encodable) throws {
         let (depth, start) = (buffer.depth, buffer.bytes.count)
         try value.encode(to: self)
-        buffer.end(downTo: depth)
+        buffer.closeContainers(downTo: depth)
         // A value that wrote nothing has no properties, so encode it as an empty object.
         if buffer.bytes.count == start { buffer.append(literal: "{}") }
     }

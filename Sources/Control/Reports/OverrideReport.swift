@@ -20,7 +20,7 @@ package struct OverrideReport: Sendable, Equatable, JSONRecord {
     /// The creation time in Unix seconds.
     package var createdAt = 0.0
     /// Seconds until the override expires, or nil for never.
-    package var expiresSeconds: Double?
+    package var secondsUntilExpiry: Double?
     /// Whether the override also ends after service discovery has omitted the backend for a while.
     package var endsWithAddress = false
 
@@ -33,7 +33,7 @@ package struct OverrideReport: Sendable, Equatable, JSONRecord {
         try json.nullable("weight", &weight)
         try json.value("origin", &origin)
         try json.value("decided_at", &createdAt)
-        try json.nullable("expires_seconds", &expiresSeconds)
+        try json.nullable("expires_seconds", &secondsUntilExpiry)
         try json.value("ends_with_address", &endsWithAddress)
     }
 }

@@ -12,14 +12,14 @@ extension PoolReport: JSONRecord {
         if json.includesTraffic {
             try json.value("waiting", &waiting)
             try json.value("traffic", &traffic)
-            var (states, shown) = (states, omitsBackends ? nil : backends)
+            var (states, shown) = (backendCountsByState, omitsBackends ? nil : backends)
             var instead = omitsBackends ? failingBackends : nil
             try json.value("states", &states)
             try json.optional("backends", &shown)
             try json.optional("troubled", &instead)
             backends = shown ?? []
         } else {
-            try json.optional("tls", &tls)
+            try json.optional("tls", &tlsVerification)
             try json.value("backends", &backends)
             try json.optional("sources", &sources)
         }
@@ -79,7 +79,7 @@ extension BackendReport: JSONRecord {
             try json.value("in_flight", &inFlight)
             try json.value("requests", &counts.requests)
             try json.value("failures", &counts.failures)
-            try json.optional("sessions_end", &sessionsEnd)
+            try json.optional("sessions_end", &sessionsClosedAt)
         }
     }
 }

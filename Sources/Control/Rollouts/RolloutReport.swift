@@ -137,7 +137,8 @@ package protocol RolloutAdmin: Sendable {
     /// Receives the next chunk of a configuration bundle upload.
     func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
     /// Starts or aborts a rollout and returns its ID.
-    func begin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64
+    func startOrAbortRollout(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError)
+        -> UInt64
     /// Returns the packed bundle of a revision, or of the served revision if `number` is nil.
     func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8]
 }

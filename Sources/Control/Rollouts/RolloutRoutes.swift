@@ -33,7 +33,7 @@ enum RolloutRoutes {
         private enum CodingKeys: String, CodingKey { case hash, number, watch, requests, by, note }
     }
 
-    static func all(_ admin: any RolloutAdmin) -> [RouteTable.Entry] {
+    static func routes(_ admin: any RolloutAdmin) -> [RouteTable.Entry] {
         let entries: [RouteTable.Entry] = [
             .init(method: .GET, path: .exactly(paths.all), accessLevel: .rollout) { _ in try .json(await admin.report())
             },
@@ -43,16 +43,16 @@ enum RolloutRoutes {
                 let chunk = bytes.dropFirst(max(0, query["offset"].flatMap { Int($0) } ?? 0)).prefix(chunkSizes.down)
                 return try .json(Chunk(data: Base64.text(of: Array(chunk))))
             },
-            CommandRoutes.command(.PUT, .exactly(paths.files), .rollout) { request in
+            CommandRoutes.commandRoute(.PUT, .exactly(paths.files), .rollout) { request in
                 guard let chunk = try? JSONDocument.decode(Chunk.self, from: request.body), let hash = chunk.hash,
                     let offset = chunk.offset, let bytes = Base64.decode(Array(chunk.data.utf8))
                 else { throw CommandBody.ParseError(message: "hash, offset and Base64 data are required") }
                 try admin.receiveChunk(bytes, at: offset, of: hash)
                 return try .json(Chunk(data: ""))
             },
-            CommandRoutes.command(.POST, .exactly(paths.all), .rollout) { request in
+            CommandRoutes.commandRoute(.POST, .exactly(paths.all), .rollout) { request in
                 let (subject, options) = try parseStartRequest(request)
-                let id = try await admin.begin(subject, options)
+                let id = try await admin.startOrAbortRollout(subject, options)
                 var report = await admin.report()
                 report.id = String(id, radix: 16)
                 return try .json(report)
@@ -123,7 +123,7 @@ extension AdminClient {
     }
 
     /// Downloads the bundle of a revision, or of the served revision if `number` is nil.
-    package func bundle(_ number: Int?) throws(AdminClientError) -> ConfigurationBundle {
+    package func downloadBundle(_ number: Int?) throws(AdminClientError) -> ConfigurationBundle {
         var packed: [UInt8] = []
         while true {
             let path = "\(RolloutRoutes.paths.files)?offset=\(packed.count)&number=\(number.map(String.init) ?? "")"

@@ -30,7 +30,7 @@ package final class AdminServer: Service {
         group: any EventLoopGroup,
         logger: Logger
     ) {
-        let routes = ControlRoutes.admin(sources)
+        let routes = ControlRoutes.adminRoutes(sources)
         servers = ([endpoint] + access.otherAddresses).map { endpoint in
             ControlServer(
                 name: "admin",

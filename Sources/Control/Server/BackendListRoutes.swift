@@ -3,15 +3,15 @@ import NIOHTTP1
 /// The routes that add backends to pools and remove them.
 enum BackendListRoutes {
     /// `POST /v1/pools/{pool}/backends` and `DELETE /v1/pools/{pool}/backends/{backend}`.
-    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+    static func routes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         [
-            CommandRoutes.command(.POST, .backendList) { request in
+            CommandRoutes.commandRoute(.POST, .backendList) { request in
                 try await respond(
-                    BackendListCommandBody.parseAddition(request.body, to: BackendListPath.pool(in: request.path)),
+                    BackendListCommandBody.parseAddition(request.body, to: BackendListPath.poolName(in: request.path)),
                     sources
                 )
             },
-            CommandRoutes.command(.DELETE, .backend) { request in
+            CommandRoutes.commandRoute(.DELETE, .backend) { request in
                 guard let path = try BackendPath(request.path) else {
                     throw RouteTable.Rejection.noSuchPath(request.path)
                 }

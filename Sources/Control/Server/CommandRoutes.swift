@@ -12,38 +12,38 @@ enum CommandRoutes {
     /// The maximum number of errors in the response to a rejected reload.
     ///
     /// A 1 MiB file can contain many more.
-    private static let maxReasons = 1_000
+    private static let maxReportedErrors = 1_000
 
     /// `PUT /v1/pools/{pool}/backends/{backend}`, `PUT /v1/node`, `POST /v1/reload`, `POST /v1/members/check` and
     /// `DELETE /v1/members/{member}`.
-    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+    static func routes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         [
-            command(.PUT, .backend, .legacyCommand) { try await applyOverride($0, sources) },
-            command(.PUT, .exactly("/v1/node"), .legacyCommand) { request in
+            commandRoute(.PUT, .backend, .legacyCommand) { try await applyOverride($0, sources) },
+            commandRoute(.PUT, .exactly("/v1/node"), .legacyCommand) { request in
                 try throwIfFailed(await sources.setNodeDrain(CommandBody.parseNodeDrain(request.body)))
                 return try .json(await sources.status())
             },
-            command(.POST, .exactly("/v1/reload"), .legacyCommand) { request in
+            commandRoute(.POST, .exactly("/v1/reload"), .legacyCommand) { request in
                 try CommandBody.checkEmpty(request.body)
                 return try await reload(sources)
             },
-            command(.POST, .exactly("/v1/members/check")) { request in
+            commandRoute(.POST, .exactly("/v1/members/check")) { request in
                 try CommandBody.checkEmpty(request.body)
-                guard let report = await sources.checkMembers() else {
+                guard let report = await sources.checkConnectivity() else {
                     throw Rejection(.serviceUnavailable, "this node is not currently in a cluster")
                 }
                 return try .json(report)
             },
-            command(.DELETE, .member) { request in
+            commandRoute(.DELETE, .member) { request in
                 try CommandBody.checkEmpty(request.body)
-                try throwIfFailed(await sources.forgetMember(MemberPath.name(in: request.path)))
+                try throwIfFailed(await sources.forgetMember(MemberPath.memberName(in: request.path)))
                 return try .json(MembersDocument(members: await sources.members()))
             },
-        ] + BackendListRoutes.all(sources) + CertificateRoutes.all(sources)
+        ] + BackendListRoutes.routes(sources) + CertificateRoutes.routes(sources)
     }
 
     /// Creates a route that requires a JSON body and maps parse errors to 400.
-    static func command(
+    static func commandRoute(
         _ method: HTTPMethod,
         _ path: RouteTable.Path,
         _ use: RouteTable.AccessLevel = .command,
@@ -91,7 +91,7 @@ enum CommandRoutes {
         case .applied: return try .json(await sources.status())
         case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
         case .rejected(let reasons):
-            var reported = Array(reasons.prefix(maxReasons))
+            var reported = Array(reasons.prefix(maxReportedErrors))
             if reported.count < reasons.count { reported.append("... and \(reasons.count - reported.count) more") }
             return try .rejection("the configuration was rejected; nothing has changed", reported)
         case .incomplete(let reasons):

@@ -23,7 +23,7 @@ struct ControlResponse: Sendable {
     }
 
     static func json(_ value: some Encodable, status: HTTPResponseStatus = .ok) throws -> ControlResponse {
-        ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: try JSONDocument.encode(value)))
+        ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: try JSONDocument.encode(value)))
     }
 
     /// Creates a text response with the given media type.
@@ -33,7 +33,7 @@ struct ControlResponse: Sendable {
 
     /// Wraps a JSON response received from a node.
     static func forwarded(_ status: HTTPResponseStatus, _ json: [UInt8]) -> ControlResponse {
-        ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: json))
+        ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: json))
     }
 
     static func asset(_ file: DashboardAsset) -> ControlResponse {
@@ -78,7 +78,7 @@ struct ControlResponse: Sendable {
     static func error(_ status: HTTPResponseStatus, _ message: String) -> ControlResponse {
         // The document holds two strings only, and encoding those cannot fail.
         let bytes = (try? JSONDocument.encode(ErrorDocument(error: .init(message: message)))) ?? []
-        return ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: bytes))
+        return ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: bytes))
     }
 
     /// Creates a 422 response with the body `{"error": {"message": ..., "reasons": [...]}}`.
@@ -86,7 +86,7 @@ struct ControlResponse: Sendable {
         try json(ErrorDocument(error: .init(message: message, reasons: reasons)), status: .unprocessableEntity)
     }
 
-    private static let jsonType = "application/json; charset=utf-8"
+    private static let jsonContentType = "application/json; charset=utf-8"
 }
 
 /// The body of an error response.

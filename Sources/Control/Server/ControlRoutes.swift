@@ -4,9 +4,9 @@ enum ControlRoutes {
     /// The routes `/livez`, `/readyz` and its alias `/health`.
     ///
     /// On a shared socket, readiness covers the whole host.
-    static func health(_ sources: AdminHandlers, isShared: Bool) -> [RouteTable.Entry] {
-        guard isShared else { return probes(sources) }
-        return probes(sources) {
+    static func healthRoutes(_ sources: AdminHandlers, isShared: Bool) -> [RouteTable.Entry] {
+        guard isShared else { return probeRoutes(sources) }
+        return probeRoutes(sources) {
             let report = sources.hostReadiness()
             return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
         }
@@ -14,9 +14,9 @@ enum ControlRoutes {
 
     /// The probes, `/metrics`, `/v1/status`, `/v1/members`, `/v1/pools`, `/v1/additions`, `/v1/certificates`,
     /// `/v1/decisions` and the commands.
-    static func admin(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+    static func adminRoutes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         let reports = [
-            metrics(sources),
+            metricsRoute(sources),
             get("/v1/status") { try .json(await sources.status()) },
             get("/v1/members") { try .json(MembersDocument(members: await sources.members())) },
             get("/v1/pools") {
@@ -30,26 +30,26 @@ enum ControlRoutes {
             },
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },
         ]
-        return probes(sources) + reports + DashboardRoutes.all(sources) + CommandRoutes.all(sources)
-            + OverrideRoutes.all(sources) + (sources.bans.map(BanRoutes.all) ?? [])
-            + (sources.requests.map(RequestRoutes.all) ?? []) + (sources.rollouts.map(RolloutRoutes.all) ?? [])
+        return probeRoutes(sources) + reports + DashboardRoutes.routes(sources) + CommandRoutes.routes(sources)
+            + OverrideRoutes.routes(sources) + (sources.bans.map(BanRoutes.routes) ?? [])
+            + (sources.requests.map(RequestRoutes.routes) ?? []) + (sources.rollouts.map(RolloutRoutes.routes) ?? [])
     }
 
-    static func metrics(_ sources: AdminHandlers) -> RouteTable.Entry {
+    static func metricsRoute(_ sources: AdminHandlers) -> RouteTable.Entry {
         get("/metrics") {
             let families = await sources.metrics() + ProcessMetrics.read()
             return .text(PrometheusText.render(families), type: PrometheusText.contentType)
         }
     }
 
-    private static func probes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
-        probes(sources) {
+    private static func probeRoutes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+        probeRoutes(sources) {
             let report = sources.readiness()
             return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
         }
     }
 
-    private static func probes(
+    private static func probeRoutes(
         _ sources: AdminHandlers,
         ready: @escaping @Sendable () throws -> ControlResponse
     ) -> [RouteTable.Entry] {

@@ -180,7 +180,9 @@ final class ControlServer: Sendable {
         guard duplicate >= 0 else { throw IOError(errnoCode: errno, reason: "fcntl") }
         var hooks = SharedAcceptor.Hooks { [connections] in connections.add($0) }
         hooks.hasCapacity = { [connections] in connections.hasCapacity }
-        hooks.broken = { [logger] code in logger.error("listening socket failed", metadata: ["errno": "\(code)"]) }
+        hooks.onSocketFailure = { [logger] code in
+            logger.error("listening socket failed", metadata: ["errno": "\(code)"])
+        }
         do {
             return try SharedAcceptor.start(duplicate, isShared: !inherited.descriptors.isEmpty, hooks: hooks)
         } catch {
@@ -190,6 +192,6 @@ final class ControlServer: Sendable {
     }
 
     private func makeError(_ reason: ControlServerError.Reason) -> ControlServerError {
-        ControlServerError(endpoint: name, address: endpoint, reason: reason)
+        ControlServerError(serverName: name, address: endpoint, reason: reason)
     }
 }

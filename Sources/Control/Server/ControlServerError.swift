@@ -4,7 +4,7 @@ import Glibc
 /// A failure of the admin, health or metrics server, which is fatal to the node.
 package struct ControlServerError: Error, Equatable, CustomStringConvertible {
     /// The server's name: `admin`, `health` or `metrics`.
-    package var endpoint: String
+    package var serverName: String
     package var address: Endpoint
     package var reason: Reason
 
@@ -22,12 +22,12 @@ package struct ControlServerError: Error, Equatable, CustomStringConvertible {
 
     /// A one-line message, such as `admin: cannot listen on 127.0.0.1:9901: Address already in use`.
     package var description: String {
-        let what = "\(endpoint): cannot listen on \(address.text)"
+        let what = "\(serverName): cannot listen on \(address.text)"
         switch reason {
         case .cannotBind(let code): return "\(what): \(String(cString: strerror(code)))"
         case .socketInUse: return "\(what): another process listens there"
         case .notASocket: return "\(what): the file exists and is not a socket"
-        case .ended(let detail): return "\(endpoint): the server on \(address.text) ended: \(detail)"
+        case .ended(let detail): return "\(serverName): the server on \(address.text) ended: \(detail)"
         case .stopped: return "\(what): stopped before it started"
         }
     }

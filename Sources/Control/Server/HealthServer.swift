@@ -32,7 +32,7 @@ package final class HealthServer: Service {
             name: "health",
             endpoint: endpoint,
             inherited: .init(descriptors: inherited, waitUntilReady: waitForSiblings),
-            routes: ControlRoutes.health(sources, isShared: !inherited.isEmpty),
+            routes: ControlRoutes.healthRoutes(sources, isShared: !inherited.isEmpty),
             maxConnections: ControlLimits.maxHealthConnections,
             idle: ControlLimits.healthIdleTimeout,
             group: group,

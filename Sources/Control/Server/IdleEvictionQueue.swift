@@ -12,8 +12,8 @@ struct IdleEvictionQueue<ID: Hashable> {
     }
 
     private var generations: [ID: Int] = [:]
-    private var neverUsed = CircularBuffer<IdlePeriod>()
-    private var used = CircularBuffer<IdlePeriod>()
+    private var neverUsedQueue = CircularBuffer<IdlePeriod>()
+    private var keepAliveQueue = CircularBuffer<IdlePeriod>()
     private var lastGeneration = 0
 
     var isEmpty: Bool { generations.isEmpty }
@@ -24,9 +24,9 @@ struct IdleEvictionQueue<ID: Hashable> {
         generations[id] = lastGeneration
         let period = IdlePeriod(id: id, generation: lastGeneration)
         if hasSentRequest {
-            Self.append(period, to: &used, generations)
+            Self.append(period, to: &keepAliveQueue, generations)
         } else {
-            Self.append(period, to: &neverUsed, generations)
+            Self.append(period, to: &neverUsedQueue, generations)
         }
     }
 
@@ -35,7 +35,10 @@ struct IdleEvictionQueue<ID: Hashable> {
 
     /// Removes and returns the next connection to evict.
     mutating func removeFirst() -> ID? {
-        guard let id = Self.removeFirst(of: &neverUsed, generations) ?? Self.removeFirst(of: &used, generations) else {
+        guard
+            let id = Self.removeFirst(of: &neverUsedQueue, generations)
+                ?? Self.removeFirst(of: &keepAliveQueue, generations)
+        else {
             return nil
         }
         generations[id] = nil

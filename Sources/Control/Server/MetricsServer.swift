@@ -14,7 +14,7 @@ package final class MetricsServer: Service {
         server = ControlServer(
             name: "metrics",
             endpoint: endpoint,
-            routes: [ControlRoutes.metrics(sources)],
+            routes: [ControlRoutes.metricsRoute(sources)],
             group: group,
             logger: logger
         )

@@ -5,13 +5,13 @@ enum OverrideRoutes {
     private static let exampleBody = #"{"pool": "web", "backend": "10.0.1.10:8000"}"#
 
     /// `GET /v1/decisions` and `DELETE /v1/decisions`.
-    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+    static func routes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         let path = RouteTable.Path.exactly("/v1/decisions")
         return [
             .init(method: .GET, path: path, accessLevel: .report) { _ in
                 try .json(OverridesDocument(overrides: await sources.overrides()))
             },
-            CommandRoutes.command(.DELETE, path) { request in
+            CommandRoutes.commandRoute(.DELETE, path) { request in
                 let (pool, backend) = try parseBackend(request.body)
                 try CommandRoutes.throwIfFailed(await sources.removeOverrides(pool, backend))
                 return try .json(OverridesDocument(overrides: await sources.overrides()))

@@ -63,7 +63,7 @@ struct RouteTable: Sendable {
             case .exactly(let expected): expected == path
             case .backend: BackendPath.matches(path)
             case .member: MemberPath.matches(path)
-            case .renewal: RenewalPath.matches(path)
+            case .renewal: CertificateRenewalPath.matches(path)
             case .backendList: BackendListPath.matches(path)
             }
         }

@@ -2,12 +2,12 @@
 struct ConnectivityDiagnosis {
     private let members: [String: ConnectivityReport.Member]
     /// The members that reported their connectivity.
-    private let respondents: [String]
+    private let respondingMembers: [String]
     private let failedPaths: [ConnectivityReport.FailedPath]
 
     init(_ report: ConnectivityReport) {
         members = Dictionary(report.members.map { ($0.name, $0) }) { first, _ in first }
-        respondents = report.members.filter { $0.response == .responded }.map(\.name)
+        respondingMembers = report.members.filter { $0.response == .responded }.map(\.name)
         failedPaths = report.failedPaths
     }
 
@@ -32,7 +32,7 @@ struct ConnectivityDiagnosis {
         var lines: [String] = []
         // With only two members, either end could be at fault.
         let others = members.keys.filter { !lost.contains($0) }.sorted()
-        for name in others where respondents.count(where: { $0 != name }) > 1 && isUnreachable(name, passes) {
+        for name in others where respondingMembers.count(where: { $0 != name }) > 1 && isUnreachable(name, passes) {
             // Replies to the member's UDP packets cannot reach it either, so its outbound failures have the same cause.
             rest.removeAll { $0.to == name || $0.from == name && transport == "UDP" }
             lines.append(
@@ -40,7 +40,7 @@ struct ConnectivityDiagnosis {
                     + " its address (cluster.advertise)?"
             )
         }
-        for name in respondents {
+        for name in respondingMembers {
             let others = rest.filter { $0.from == name }
             guard others.count > 1, others.count == members.count - 1 - lost.count else { continue }
             rest.removeAll { $0.from == name }
@@ -48,7 +48,7 @@ struct ConnectivityDiagnosis {
                 "\(name) reaches no member over \(transport): does its host's firewall block outbound traffic?"
             )
         }
-        for path in rest.prefix(Self.maxPaths) {
+        for path in rest.prefix(Self.maxExplainedPaths) {
             lines.append(
                 "\(path.from) does not reach \(path.to) over \(transport): does a firewall block traffic to"
                     + " \(address(path.to))?"
@@ -58,12 +58,12 @@ struct ConnectivityDiagnosis {
     }
 
     /// The maximum number of failed paths that are explained individually.
-    private static let maxPaths = 10
+    private static let maxExplainedPaths = 10
 
     /// Whether no responding member can reach this member.
     private func isUnreachable(_ name: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>) -> Bool {
         let from = Set(failedPaths.filter { $0.to == name && $0[keyPath: passes] == false }.map(\.from))
-        let others = respondents.filter { $0 != name }
+        let others = respondingMembers.filter { $0 != name }
         return !others.isEmpty && others.allSatisfy(from.contains)
     }
 

@@ -8,7 +8,7 @@ extension ReportFormatter {
         for addition in additions {
             table.add([
                 addition.pool, addition.address, addition.change.rawValue, addition.weight.map { "\($0)" } ?? "-",
-                addition.expiresSeconds.map { formatDuration(seconds: $0) } ?? "-", addition.origin,
+                addition.secondsUntilExpiry.map { formatDuration(seconds: $0) } ?? "-", addition.origin,
             ])
         }
         return table.lines

@@ -7,8 +7,8 @@ extension ReportFormatter {
         ])
         for certificate in certificates {
             table.add([
-                certificate.name, certificate.expiresSeconds.map(timeRemaining) ?? "-",
-                certificate.renewalSeconds.map(timeRemaining) ?? "-",
+                certificate.name, certificate.secondsUntilExpiry.map(timeRemaining) ?? "-",
+                certificate.secondsUntilRenewal.map(timeRemaining) ?? "-",
                 certificate.issuer ?? "-", certificate.challengeType ?? "-", state(of: certificate),
             ])
         }
@@ -20,7 +20,7 @@ extension ReportFormatter {
     }
 
     private static func state(of certificate: CertificateReport) -> String {
-        if let member = certificate.orderedBy { return "\(member) is ordering it" }
+        if let member = certificate.orderingMember { return "\(member) is ordering it" }
         if let error = certificate.error {
             return "failed \(certificate.failures == 1 ? "once" : "\(certificate.failures) times"): \(error)"
         }

@@ -2,7 +2,7 @@ extension ReportFormatter {
     /// The maximum number of failed paths to list.
     ///
     /// One firewall can cause thousands in a large cluster.
-    private static let maxPaths = 40
+    private static let maxListedPaths = 40
 
     /// The lines of `apus members --check`: a table of failed paths, followed by likely causes.
     package static func connectivity(_ report: ConnectivityReport) -> [String] {
@@ -16,10 +16,10 @@ extension ReportFormatter {
             ] + others
         }
         var table = TextTable([("FROM", .left), ("TO", .left), ("UDP", .left), ("TCP", .left)])
-        for path in report.failedPaths.prefix(maxPaths) {
+        for path in report.failedPaths.prefix(maxListedPaths) {
             table.add([path.from, path.to, statusLabel(path.udp), statusLabel(path.tcp)])
         }
-        let left = report.failedPaths.count - maxPaths
+        let left = report.failedPaths.count - maxListedPaths
         let more = left > 0 ? ["... and \(left) more"] : []
         return table.lines + more + [""] + ConnectivityDiagnosis(report).lines + others
     }

@@ -19,7 +19,7 @@ extension ReportFormatter {
     }
 
     private static func expiryDescription(of report: OverrideReport) -> String {
-        let time = report.expiresSeconds.map { "in \(formatDuration(seconds: $0))" }
+        let time = report.secondsUntilExpiry.map { "in \(formatDuration(seconds: $0))" }
         let address = report.endsWithAddress ? "when its address leaves the pool" : nil
         let ends = [time, address].compactMap(\.self)
         return ends.isEmpty ? "when removed" : ends.joined(separator: ", or ")

@@ -39,7 +39,8 @@ package enum ReportFormatter {
         for pool in pools {
             for backend in pool.backends {
                 table.add([
-                    pool.name, backend.name, address(of: backend, pool), backend.state.rawValue, weight(of: backend),
+                    pool.name, backend.name, address(of: backend, pool), backend.state.rawValue,
+                    weightLabel(of: backend),
                     "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
                     "\(backend.counts.failures)", downReason(of: backend) ?? "",
                 ])
@@ -55,7 +56,7 @@ package enum ReportFormatter {
 
     /// A backend's address, and whether it speaks TLS.
     private static func address(of backend: BackendReport, _ pool: PoolReport) -> String {
-        switch pool.tls {
+        switch pool.tlsVerification {
         case nil: backend.address
         case "verified": "\(backend.address) (TLS)"
         case let kind?: "\(backend.address) (TLS, \(kind))"
@@ -70,8 +71,8 @@ package enum ReportFormatter {
         ])
         for member in members {
             table.add([
-                name(of: member), state(of: member), readiness(of: member), member.address, member.host,
-                member.zone ?? "-", member.version, "\(member.inFlight)", age(of: member),
+                nameLabel(of: member), stateLabel(of: member), readinessLabel(of: member), member.address, member.host,
+                member.zone ?? "-", member.version, "\(member.inFlight)", lastReportAge(of: member),
                 member.protocolNumber.map { "\($0)" } ?? "-",
             ])
         }
@@ -79,26 +80,28 @@ package enum ReportFormatter {
     }
 
     /// A member's name, with an asterisk for the queried node.
-    package static func name(of member: MemberReport) -> String { member.isLocal ? "\(member.name) *" : member.name }
+    package static func nameLabel(of member: MemberReport) -> String {
+        member.isLocal ? "\(member.name) *" : member.name
+    }
 
     /// A member's state, with a note if it is reachable only over TCP.
-    package static func state(of member: MemberReport) -> String {
+    package static func stateLabel(of member: MemberReport) -> String {
         member.tcpOnly ? "\(member.state.rawValue) (TCP only)" : member.state.rawValue
     }
 
     /// Returns a one-word label for a member's readiness.
-    package static func readiness(of member: MemberReport) -> String {
+    package static func readinessLabel(of member: MemberReport) -> String {
         member.draining ? "draining" : member.ready ? "yes" : "no"
     }
 
     /// The effective weight, followed by the configured weight in parentheses if they differ.
-    package static func weight(of backend: BackendReport) -> String {
+    package static func weightLabel(of backend: BackendReport) -> String {
         backend.weight == backend.configuredWeight
             ? "\(backend.weight)" : "\(backend.weight) (\(backend.configuredWeight))"
     }
 
     /// The time since a member's last report, in tenths of a second if below 10 s.
-    package static func age(of member: MemberReport) -> String {
+    package static func lastReportAge(of member: MemberReport) -> String {
         guard let age = member.ageSeconds, age.isFinite else { return "-" }
         guard age < 10 else { return formatDuration(seconds: age) }
         let tenths = Int(max(0, age) * 10)

@@ -11,16 +11,16 @@ struct CRL {
     let entries: CRLEntries
     /// The entries in DER.
     let entryBytes: ArraySlice<UInt8>
-    private let signed: SignedContent
+    private let signedContent: SignedContent
     private let algorithm: CInt
     private let number: Number?
     /// The base CRL's number if this is a delta CRL.
-    private let baseNumber: Number?
+    private let baseCRLNumber: Number?
     private let scope: CRLScope
     /// The issuing distribution point in DER, which identifies CRLs with the same scope.
-    let scopeBytes: ArraySlice<UInt8>
+    let issuingDistributionPointDER: ArraySlice<UInt8>
     /// Why the CRL is incomplete; nil for a full CRL.
-    let limitation: CRLStore.Limitation?
+    let incompleteReason: CRLStore.IncompleteReason?
 
     init(_ list: ArraySlice<UInt8>) throws(CRLStore.LoadError) {
         guard let signed = SignedContent(list),
@@ -40,58 +40,62 @@ struct CRL {
             head += field.whole
         }
         // GnuTLS takes a minute for 40,000 entries, so it gets the CRL without them.
-        guard fields.rest.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else { throw .invalidCRL }
+        guard fields.remainingBytes.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else {
+            throw .invalidCRL
+        }
         self.issuer = library.issuer
         self.issuerName = library.issuerName
         self.thisUpdate = library.thisUpdate
         self.nextUpdate = library.nextUpdate
         self.algorithm = library.algorithm
-        self.signed = signed
+        self.signedContent = signed
         self.entryBytes = entries
         self.entries = try CRLEntries(entries, issuer: library.issuer)
 
-        var (number, baseNumber, unknown): (Number?, Number?, String?) = (
+        var (number, baseCRLNumber, unknown): (Number?, Number?, String?) = (
             nil, nil, self.entries.unknownCriticalExtension
         )
-        var (scope, scopeBytes): (CRLScope, ArraySlice<UInt8>) = (CRLScope(), [])
+        var (scope, issuingDistributionPointDER): (CRLScope, ArraySlice<UInt8>) = (CRLScope(), [])
         var reader = DERReader(DERReader(extensions).peek(tag: 0x30) ?? [])
         while let one = CertificateExtension(&reader) {
             switch one.kind {
             case .crlNumber: number = Number(one.value)
             case .deltaCRLIndicator:
-                baseNumber = Number(one.value)
-                if baseNumber == nil { unknown = unknown ?? one.dottedOID }
+                baseCRLNumber = Number(one.value)
+                if baseCRLNumber == nil { unknown = unknown ?? one.dottedOID }
             case .issuingDistributionPoint:
-                scopeBytes = one.value
+                issuingDistributionPointDER = one.value
                 if let read = CRLScope(one.value) { scope = read } else { unknown = unknown ?? one.dottedOID }
             case .issuerAltName, .authorityKeyID, .freshestCRL: break
             default: if one.isCritical { unknown = unknown ?? one.dottedOID }
             }
         }
-        guard reader.rest.isEmpty else { throw .invalidCRL }
-        (self.number, self.baseNumber, self.scope, self.scopeBytes) = (number, baseNumber, scope, scopeBytes)
-        self.limitation = unknown.map { .unknown($0) } ?? (baseNumber == nil ? scope.limitation : .delta)
+        guard reader.remainingBytes.isEmpty else { throw .invalidCRL }
+        (self.number, self.baseCRLNumber, self.scope, self.issuingDistributionPointDER) = (
+            number, baseCRLNumber, scope, issuingDistributionPointDER
+        )
+        self.incompleteReason = unknown.map { .unknown($0) } ?? (baseCRLNumber == nil ? scope.limitation : .delta)
     }
 
     /// The subsets of the CA's certificates for which this CRL lists every revocation.
-    var partitions: [CRLScope.Partition] {
-        switch self.limitation {
+    var coveredPartitions: [CRLScope.Partition] {
+        switch self.incompleteReason {
         case .unknown, .delta: []
-        default: self.scope.partitions
+        default: self.scope.coveredPartitions
         }
     }
 
     /// Verifies the signature; the validity period is checked on use.
     func isSigned(by ca: GnuTLSCertificate) -> Bool {
-        ca.canSignCRLs && ca.hasSigned(self.signed, by: self.algorithm)
+        ca.canSignCRLs && ca.hasSigned(self.signedContent, by: self.algorithm)
     }
 
     /// Whether this is a delta CRL that brings another CRL up to date (section 5.2.4).
-    func updates(_ list: CRL) -> Bool {
-        guard self.limitation == .delta, self.scopeBytes == list.scopeBytes,
-            let baseNumber = self.baseNumber, let number = self.number, let other = list.number
+    func isDelta(_ list: CRL) -> Bool {
+        guard self.incompleteReason == .delta, self.issuingDistributionPointDER == list.issuingDistributionPointDER,
+            let baseCRLNumber = self.baseCRLNumber, let number = self.number, let other = list.number
         else { return false }
-        return baseNumber <= other && other <= number
+        return baseCRLNumber <= other && other <= number
     }
 
     /// Orders by CRL number; for equal numbers, a delta CRL comes first.
@@ -99,7 +103,7 @@ struct CRL {
         // A CRL without a number counts as the newest.
         guard let number = self.number else { return false }
         guard let other = list.number else { return true }
-        return number < other || number == other && self.baseNumber != nil && list.baseNumber == nil
+        return number < other || number == other && self.baseCRLNumber != nil && list.baseCRLNumber == nil
     }
 
     /// The CRL number, which increases with each CRL (section 5.2.3).

@@ -5,7 +5,7 @@ struct CRLEntries {
 
     var revokedSerials: Set<[UInt8]> = []
     /// The serial numbers of certificates whose `certificateHold` was lifted (`removeFromCRL`).
-    var releasedSerials: Set<[UInt8]> = []
+    var serialsReleasedFromHold: Set<[UInt8]> = []
     /// Revoked certificates of other CAs, keyed by issuer name in DER.
     var indirectEntries: [[UInt8]: Set<[UInt8]>] = [:]
     /// The first critical extension that is not understood.
@@ -34,15 +34,15 @@ struct CRLEntries {
                     if one.isCritical { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.dottedOID }
                 }
             }
-            guard extensions.rest.isEmpty else { throw .invalidCRL }
+            guard extensions.remainingBytes.isEmpty else { throw .invalidCRL }
             switch (other, isRemoval) {
             case (nil, false): self.revokedSerials.insert(serial)
-            case (nil, true): self.releasedSerials.insert(serial)
+            case (nil, true): self.serialsReleasedFromHold.insert(serial)
             case (let other?, false): self.indirectEntries[other, default: []].insert(serial)
             case (_?, true): break
             }
         }
-        guard reader.rest.isEmpty else { throw .invalidCRL }
+        guard reader.remainingBytes.isEmpty else { throw .invalidCRL }
     }
 
     /// The directoryName in a GeneralNames sequence.

@@ -14,7 +14,7 @@ struct CRLIssuer: Sendable {
     let thisUpdate: Int
     let hasCRLs: Bool
     /// The reasons why some CRLs are incomplete.
-    private(set) var limitations: [CRLStore.Limitation] = []
+    private(set) var incompleteReasons: [CRLStore.IncompleteReason] = []
     /// The Unix time until which the parent CAs' CRLs show this CA's own certificate as not revoked.
     var chainValidUntil = Int.min
 
@@ -25,28 +25,30 @@ struct CRLIssuer: Sendable {
         self.hasCRLs = !lists.isEmpty
         self.thisUpdate = lists.map(\.thisUpdate).max() ?? 0
         // CRLs with the same scope are combined, but a delta CRL can remove an entry.
-        for lists in Dictionary(grouping: lists, by: \.scopeBytes).values {
+        for lists in Dictionary(grouping: lists, by: \.issuingDistributionPointDER).values {
             var revokedSerials: Set<[UInt8]> = []
             for list in lists.sorted(by: { $0.isOlder(than: $1) }) {
                 revokedSerials =
                     revokedSerials.isEmpty
                     ? list.entries.revokedSerials : revokedSerials.union(list.entries.revokedSerials)
-                if list.limitation == .delta {
-                    revokedSerials.subtract(list.entries.releasedSerials)
+                if list.incompleteReason == .delta {
+                    revokedSerials.subtract(list.entries.serialsReleasedFromHold)
                 } else {
-                    revokedSerials.formUnion(list.entries.releasedSerials)
+                    revokedSerials.formUnion(list.entries.serialsReleasedFromHold)
                 }
             }
             self.revokedSerials =
                 self.revokedSerials.isEmpty ? revokedSerials : self.revokedSerials.union(revokedSerials)
         }
         for list in lists {
-            let end = lists.filter { $0.updates(list) }.map(\.nextUpdate).reduce(list.nextUpdate, max)
-            for part in list.partitions {
+            let end = lists.filter { $0.isDelta(list) }.map(\.nextUpdate).reduce(list.nextUpdate, max)
+            for part in list.coveredPartitions {
                 self.expiryByPartition[part] = max(end, self.expiryByPartition[part] ?? end)
                 self.hasDistributionPoints = self.hasDistributionPoints || !part.distributionPoint.isEmpty
             }
-            if let limit = list.limitation, !self.limitations.contains(limit) { self.limitations.append(limit) }
+            if let limit = list.incompleteReason, !self.incompleteReasons.contains(limit) {
+                self.incompleteReasons.append(limit)
+            }
         }
     }
 

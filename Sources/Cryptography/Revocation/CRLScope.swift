@@ -11,7 +11,7 @@ struct CRLScope {
     private var excludesEndEntities = false
     private var excludesCAs = false
     private var distributionPoints: [[UInt8]] = []
-    private(set) var limitation: CRLStore.Limitation?
+    private(set) var limitation: CRLStore.IncompleteReason?
 
     /// The scope of a CRL without an issuing distribution point.
     init() {}
@@ -32,7 +32,7 @@ struct CRLScope {
             default: break
             }
         }
-        guard reader.rest.isEmpty else { return nil }
+        guard reader.remainingBytes.isEmpty else { return nil }
         if self.limitation == nil {
             self.limitation =
                 self.excludesEndEntities
@@ -42,7 +42,7 @@ struct CRLScope {
     }
 
     /// The subsets of the CA's certificates for which the CRL lists every revocation.
-    var partitions: [Partition] {
+    var coveredPartitions: [Partition] {
         if self.limitation == .onlySomeReasons || self.limitation == .onlyAttributeCerts { return [] }
         let kinds = (self.excludesEndEntities ? [] : [false]) + (self.excludesCAs ? [] : [true])
         return kinds.flatMap { kind in

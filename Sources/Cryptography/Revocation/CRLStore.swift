@@ -11,7 +11,7 @@ package struct CRLStore: Sendable {
     }
 
     /// Why a CRL is incomplete; the certificates that it lists still count as revoked.
-    package enum Limitation: Sendable, Hashable {
+    package enum IncompleteReason: Sendable, Hashable {
         /// A delta CRL.
         case delta
         /// The CRL covers only CA, only end-entity or only attribute certificates.
@@ -32,10 +32,10 @@ package struct CRLStore: Sendable {
         /// The issue time of the newest CRL.
         package let thisUpdate: Int
         /// Why some of the CA's CRLs are incomplete.
-        package let limitations: [Limitation]
+        package let incompleteReasons: [IncompleteReason]
         /// Whether revocation checks are skipped for this parent CA because it has no CRL; its intermediates' clients
         /// are still accepted.
-        package let isUnchecked: Bool
+        package let skipsRevocationCheck: Bool
     }
 
     /// The CRL status of each CA, in the order of the CA certificates.
@@ -88,7 +88,7 @@ package struct CRLStore: Sendable {
         if file.first == 0x30 {
             var reader = DERReader(file[...])
             while let list = reader.takeAny() { lists.append(list.whole) }
-            guard reader.rest.isEmpty else { throw .invalidCRL }
+            guard reader.remainingBytes.isEmpty else { throw .invalidCRL }
         } else {
             var isList = false
             for part in file.split(separator: UInt8(ascii: "-")) {
@@ -139,8 +139,8 @@ package struct CRLStore: Sendable {
                 nextUpdate: issuer.validUntil(forCAs: isAbove),
                 thisUpdate: issuer.thisUpdate,
                 // An end-entity-only CRL is sufficient unless the CA is a parent.
-                limitations: issuer.limitations.filter { $0 != .onlyUserCerts || isAbove },
-                isUnchecked: isAbove && !issuer.hasCRLs
+                incompleteReasons: issuer.incompleteReasons.filter { $0 != .onlyUserCerts || isAbove },
+                skipsRevocationCheck: isAbove && !issuer.hasCRLs
             )
         }
     }

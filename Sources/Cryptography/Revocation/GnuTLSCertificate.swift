@@ -78,7 +78,7 @@ final class GnuTLSCertificate {
             let name = point.take(tag: 0xA0)
             guard point.take(tag: 0x81) == nil else { continue }
             var others = DERReader(point.take(tag: 0xA2) ?? [])
-            var isOwn = others.rest.isEmpty
+            var isOwn = others.remainingBytes.isEmpty
             while let other = others.takeAny() { isOwn = isOwn || other.content == self.issuer[...] }
             if isOwn, let name { names += CRLScope.names(ofPoint: name) }
         }

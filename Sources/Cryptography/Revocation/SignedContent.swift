@@ -4,26 +4,27 @@ struct SignedContent {
     /// The signature's AlgorithmIdentifier.
     let algorithm: ArraySlice<UInt8>
     /// The signature's BIT STRING.
-    private let bits: ArraySlice<UInt8>
+    private let signatureBitString: ArraySlice<UInt8>
 
     init?(_ bytes: ArraySlice<UInt8>) {
         guard var reader = DERReader(bytes).peek(tag: 0x30).map({ DERReader($0) }), let content = reader.takeAny(),
-            let algorithm = reader.takeAny(), let bits = reader.takeAny(), bits.whole.first == 0x03
+            let algorithm = reader.takeAny(), let signatureBitString = reader.takeAny(),
+            signatureBitString.whole.first == 0x03
         else { return nil }
         self.content = content.whole
         self.algorithm = algorithm.whole
-        self.bits = bits.whole
+        self.signatureBitString = signatureBitString.whole
     }
 
     /// The signature without the leading unused-bits byte.
-    var signature: ArraySlice<UInt8> { DERReader(self.bits).peek(tag: 0x03)?.dropFirst() ?? [] }
+    var signature: ArraySlice<UInt8> { DERReader(self.signatureBitString).peek(tag: 0x03)?.dropFirst() ?? [] }
 
     /// Re-encodes the DER structure with different to-be-signed content, keeping the original signature bytes.
     func replacing(content: [UInt8]) -> [UInt8] {
-        Self.sequence(Self.sequence(content) + self.algorithm + self.bits)
+        Self.encodeDERSequence(Self.encodeDERSequence(content) + self.algorithm + self.signatureBitString)
     }
 
-    private static func sequence(_ content: [UInt8]) -> [UInt8] {
+    private static func encodeDERSequence(_ content: [UInt8]) -> [UInt8] {
         let size = withUnsafeBytes(of: UInt32(content.count).bigEndian) { bytes in Array(bytes.drop { $0 == 0 }) }
         return [0x30] + (content.count < 0x80 ? [UInt8(content.count)] : [0x80 | UInt8(size.count)] + size) + content
     }

@@ -5,7 +5,7 @@ import Terminal
 ///
 /// Confined to its event loop.
 final class BackendSampler {
-    private static let samplesPerLine = 20
+    private static let samplesPerReport = 20
 
     private let simulator: DemoBackendSimulator
     private let loop: any EventLoop
@@ -27,7 +27,7 @@ final class BackendSampler {
 
     private func sample() {
         report.samples.append(.init(tick: DemoBackendReport.tick(at: .now()), inFlight: simulator.inFlight))
-        guard report.samples.count >= Self.samplesPerLine else { return }
+        guard report.samples.count >= Self.samplesPerReport else { return }
         report.requests = simulator.requests
         report.failures = simulator.failures
         Console.print(report.line)

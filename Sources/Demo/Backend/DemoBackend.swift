@@ -14,7 +14,7 @@ final class DemoBackend {
             arguments: ["demo-backend", "--kind", kind.rawValue],
             log: log
         )
-        reader = LineReader(process.output)
+        reader = LineReader(process.stdoutDescriptor)
     }
 
     /// The last reported number of in-flight requests.
@@ -22,11 +22,11 @@ final class DemoBackend {
 
     /// Reads the backend's output until EOF.
     func readToEnd() {
-        while !reader.isAtEnd { _ = read() }
+        while !reader.isAtEnd { _ = readSamples() }
     }
 
     /// Reads the available output and returns the new samples.
-    func read() -> [DemoBackendReport.Sample] {
+    func readSamples() -> [DemoBackendReport.Sample] {
         var samples: [DemoBackendReport.Sample] = []
         for line in reader.readLines(timeout: 0) {
             if port == 0 {

@@ -11,7 +11,7 @@ final class DemoBackendHandler: ChannelInboundHandler {
     private let name: String
     private let simulator: DemoBackendSimulator
     private let parser = HeadParser()
-    private var received = ByteBuffer()
+    private var receiveBuffer = ByteBuffer()
     private var isResponding = false
 
     init(name: String, simulator: DemoBackendSimulator) {
@@ -21,7 +21,7 @@ final class DemoBackendHandler: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         var bytes = unwrapInboundIn(data)
-        received.writeBuffer(&bytes)
+        receiveBuffer.writeBuffer(&bytes)
         parseNextRequest(context)
     }
 
@@ -30,9 +30,9 @@ final class DemoBackendHandler: ChannelInboundHandler {
     }
 
     private func parseNextRequest(_ context: ChannelHandlerContext) {
-        guard !isResponding, received.readableBytes > 0 else { return }
+        guard !isResponding, receiveBuffer.readableBytes > 0 else { return }
         var isHealthCheck = false
-        let outcome = received.withUnsafeReadableBytes { bytes in
+        let outcome = receiveBuffer.withUnsafeReadableBytes { bytes in
             let outcome = parser.parseRequest(bytes, limits: Self.limits)
             if case .complete = outcome {
                 isHealthCheck = parser.request.path.slice(of: bytes).elementsEqual("/health".utf8)
@@ -48,8 +48,8 @@ final class DemoBackendHandler: ChannelInboundHandler {
                 context.close(promise: nil)
                 return
             }
-            received.moveReaderIndex(forwardBy: length)
-            received.discardReadBytes()
+            receiveBuffer.moveReaderIndex(forwardBy: length)
+            receiveBuffer.discardReadBytes()
             handleRequest(context, isHealthCheck: isHealthCheck, keepAlive: parser.request.keepAlive)
         }
     }

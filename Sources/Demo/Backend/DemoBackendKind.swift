@@ -5,7 +5,7 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
     case flaky
 
     /// A short description for display.
-    var behaviour: String {
+    var behaviorDescription: String {
         switch self {
         case .steady: "40 ms, 8 concurrent"
         case .slow: "80 ms, 8 concurrent"

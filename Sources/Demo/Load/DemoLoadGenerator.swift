@@ -13,7 +13,7 @@ final class DemoLoadGenerator {
             arguments: ["demo-load", "--directory", directory] + arguments,
             log: log
         )
-        reader = LineReader(process.output)
+        reader = LineReader(process.stdoutDescriptor)
     }
 
     /// Sends a command.

@@ -17,7 +17,7 @@ final class LoadConnection: ChannelInboundHandler {
     let generation: Int
     private let engine: LoadEngine
     private let parser = HeadParser()
-    private var received = ByteBuffer()
+    private var receiveBuffer = ByteBuffer()
     private var context: ChannelHandlerContext?
     private var request: LoadRequest?
     private var deadline: Scheduled<Void>?
@@ -30,7 +30,7 @@ final class LoadConnection: ChannelInboundHandler {
     }
 
     /// Whether this idle connection can be reused.
-    func isUsable(maxIdle: TimeAmount) -> Bool {
+    func isReusable(maxIdle: TimeAmount) -> Bool {
         context?.channel.isActive == true && request == nil && .now() - idleSince < maxIdle
     }
 
@@ -67,8 +67,8 @@ final class LoadConnection: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         var bytes = unwrapInboundIn(data)
-        received.writeBuffer(&bytes)
-        let outcome = received.withUnsafeReadableBytes {
+        receiveBuffer.writeBuffer(&bytes)
+        let outcome = receiveBuffer.withUnsafeReadableBytes {
             parser.parseResponse($0, limits: Self.limits, requestMethod: .get)
         }
         switch outcome {
@@ -81,8 +81,8 @@ final class LoadConnection: ChannelInboundHandler {
                 return
             }
             let whole = headLength + Int(length)
-            guard received.readableBytes >= whole else { return }
-            received.clear()
+            guard receiveBuffer.readableBytes >= whole else { return }
+            receiveBuffer.clear()
             deadline?.cancel()
             self.request = nil
             idleSince = .now()

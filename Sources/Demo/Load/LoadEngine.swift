@@ -19,9 +19,9 @@ final class LoadEngine {
     private(set) var statistics: LoadStatistics
     private var idleConnectionsByNode: [[LoadConnection]]
     private var inFlight = 0
-    private var rate = 0
+    private var requestsPerSecond = 0
     private var nextArrival = NIODeadline.now()
-    private var isTimerSet = false
+    private var isArrivalScheduled = false
     private(set) var isEnding = false
     private(set) var wasStoppedByCommand = false
 
@@ -42,7 +42,7 @@ final class LoadEngine {
         let report = statistics.current
         switch order {
         case .rate(let rate):
-            self.rate = rate
+            self.requestsPerSecond = rate
             nextArrival = .now()
             scheduleArrival()
         case .startWindow: statistics.beginWindow()
@@ -63,10 +63,10 @@ final class LoadEngine {
     // MARK: Arrivals
 
     private func scheduleArrival() {
-        guard !isTimerSet, rate > 0, !isEnding else { return }
-        isTimerSet = true
+        guard !isArrivalScheduled, requestsPerSecond > 0, !isEnding else { return }
+        isArrivalScheduled = true
         loop.assumeIsolated().scheduleTask(deadline: nextArrival) {
-            self.isTimerSet = false
+            self.isArrivalScheduled = false
             self.sendDueRequests()
         }
     }
@@ -75,12 +75,12 @@ final class LoadEngine {
     private func sendDueRequests() {
         let now = NIODeadline.now()
         var count = 0
-        while nextArrival <= now, rate > 0, !isEnding {
+        while nextArrival <= now, requestsPerSecond > 0, !isEnding {
             if count < Self.maxCatchUpRequests { startRequest(now) }
             count += 1
             // Inter-arrival times are exponentially distributed, with a minimum of one microsecond.
             let gap = -log(Double.random(in: Double.leastNormalMagnitude...1, using: &random))
-            nextArrival = nextArrival + .microseconds(max(1, Int64(gap * 1_000_000 / Double(rate))))
+            nextArrival = nextArrival + .microseconds(max(1, Int64(gap * 1_000_000 / Double(requestsPerSecond))))
         }
         scheduleArrival()
     }
@@ -107,7 +107,7 @@ final class LoadEngine {
         }
         let node = request.untriedNodes.removeFirst()
         while let connection = idleConnectionsByNode[node].popLast() {
-            if connection.isUsable(maxIdle: Self.maxIdleTime) {
+            if connection.isReusable(maxIdle: Self.maxIdleTime) {
                 connection.send(request)
                 return
             }

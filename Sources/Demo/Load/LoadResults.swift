@@ -7,11 +7,11 @@ struct LoadResults: Codable, Equatable {
     /// Requests that got no complete response, or that no node accepted.
     var noResponseCount = 0
     /// Requests in flight on a node when the demo killed it.
-    var lostToKill = 0
+    var requestsLostToNodeKill = 0
     /// Requests sent to another node because the first was down.
-    var failedOver = 0
+    var failoverCount = 0
     /// Requests not sent because too many were in flight.
-    var skipped = 0
+    var skippedRequestCount = 0
     var responsesByNode: [Int] = []
     /// The number of responses in the current measurement window.
     var windowResponses = 0
@@ -27,8 +27,9 @@ struct LoadResults: Codable, Equatable {
     var commandCount = 0
 
     private enum CodingKeys: String, CodingKey {
-        case responsesByStatusClass = "answers", noResponseCount = "broken", lostToKill = "cut", failedOver = "moved",
-            skipped = "heldBack",
+        case responsesByStatusClass = "answers", noResponseCount = "broken", requestsLostToNodeKill = "cut",
+            failoverCount = "moved",
+            skippedRequestCount = "heldBack",
             responsesByNode = "answersByNode", windowResponses = "windowAnswers", windowP50, windowP99, p50, p99,
             commandCount = "orders"
     }

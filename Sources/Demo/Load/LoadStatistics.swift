@@ -2,7 +2,7 @@
 struct LoadStatistics {
     private var report = LoadResults()
     private var window = LatencyHistogram()
-    private var overall = LatencyHistogram()
+    private var overallLatencies = LatencyHistogram()
 
     init(nodes: Int) {
         report.responsesByNode = Array(repeating: 0, count: nodes)
@@ -12,22 +12,22 @@ struct LoadStatistics {
         report.responsesByStatusClass[min(max(status / 100, 1), 5) - 1] += 1
         report.responsesByNode[node] += 1
         window.record(latency)
-        overall.record(latency)
+        overallLatencies.record(latency)
     }
 
     /// Counts a request without a response.
     ///
     /// `onPurpose` is true if the demo killed its node.
     mutating func recordLost(onPurpose: Bool) {
-        if onPurpose { report.lostToKill += 1 } else { report.noResponseCount += 1 }
+        if onPurpose { report.requestsLostToNodeKill += 1 } else { report.noResponseCount += 1 }
     }
 
     mutating func recordFailover() {
-        report.failedOver += 1
+        report.failoverCount += 1
     }
 
     mutating func recordSkipped() {
-        report.skipped += 1
+        report.skippedRequestCount += 1
     }
 
     mutating func recordCommand() {
@@ -43,8 +43,8 @@ struct LoadStatistics {
         report.windowResponses = window.total
         report.windowP50 = window.quantile(0.5)
         report.windowP99 = window.quantile(0.99)
-        report.p50 = overall.quantile(0.5)
-        report.p99 = overall.quantile(0.99)
+        report.p50 = overallLatencies.quantile(0.5)
+        report.p99 = overallLatencies.quantile(0.99)
         return report
     }
 }

@@ -13,7 +13,7 @@ struct LoadTargets {
         /// Whether the demo killed the node.
         var isKilled = false
         /// The time until which clients prefer other nodes.
-        var avoidedUntil = Duration.zero
+        var backoffUntil = Duration.zero
     }
 
     private(set) var targets: [Target]
@@ -35,13 +35,13 @@ struct LoadTargets {
     }
 
     mutating func recordConnectFailure(_ node: Int, now: Duration) {
-        targets[node].avoidedUntil = now + Self.connectFailureBackoff
+        targets[node].backoffUntil = now + Self.connectFailureBackoff
     }
 
     /// Returns the nodes to try in weighted random order, with recently refusing nodes last.
     func nodesToTry(now: Duration, using random: inout some RandomNumberGenerator) -> [Int] {
-        var rest = targets.indices.filter { targets[$0].avoidedUntil <= now }
-        let avoided = targets.indices.filter { targets[$0].avoidedUntil > now }
+        var rest = targets.indices.filter { targets[$0].backoffUntil <= now }
+        let avoided = targets.indices.filter { targets[$0].backoffUntil > now }
         var order: [Int] = []
         while !rest.isEmpty {
             let total = rest.reduce(0) { $0 + targets[$1].share }
@@ -60,6 +60,6 @@ struct LoadTargets {
         targets[node].port = port
         targets[node].generation += 1
         targets[node].isKilled = false
-        targets[node].avoidedUntil = .zero
+        targets[node].backoffUntil = .zero
     }
 }

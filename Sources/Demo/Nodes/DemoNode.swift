@@ -45,7 +45,7 @@ final class DemoNode {
         let file = try files.write(configuration.yaml, to: "\(name).yaml")
         let arguments = ["demo-node", "--config", file]
         let process = try ChildProcess(name: name, arguments: arguments, log: files.logFile(of: name))
-        (self.process, reader) = (process, LineReader(process.output))
+        (self.process, reader) = (process, LineReader(process.stdoutDescriptor))
     }
 
     /// Returns whether the node is gossiping, and records its gossip address.

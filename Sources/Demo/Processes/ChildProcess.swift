@@ -16,9 +16,9 @@ final class ChildProcess {
 
     let name: String
     /// The non-blocking read end of the child's stdout.
-    let output: Int32
+    let stdoutDescriptor: Int32
     let pid: pid_t
-    private var input: Int32
+    private var stdinDescriptor: Int32
     private var knownTermination: Termination?
 
     /// Starts `apus ARGUMENTS` in a new process group, with stderr redirected to the file `log`.
@@ -44,25 +44,25 @@ final class ChildProcess {
         _ = fcntl(stdin[1], F_SETFL, O_NONBLOCK)
         _ = fcntl(stdout[0], F_SETFL, O_NONBLOCK)
         self.pid = pid
-        input = stdin[1]
-        output = stdout[0]
+        stdinDescriptor = stdin[1]
+        stdoutDescriptor = stdout[0]
     }
 
     deinit {
         closeInput()
-        close(output)
+        close(stdoutDescriptor)
     }
 
     /// Writes a line to the child's stdin, and returns false if that fails.
     func writeLine(_ line: String) -> Bool {
         let bytes = Array((line + "\n").utf8)
-        return input >= 0 && write(input, bytes, bytes.count) == bytes.count
+        return stdinDescriptor >= 0 && write(stdinDescriptor, bytes, bytes.count) == bytes.count
     }
 
     /// Closes the child's stdin, which asks it to exit.
     func closeInput() {
-        if input >= 0 { close(input) }
-        input = -1
+        if stdinDescriptor >= 0 { close(stdinDescriptor) }
+        stdinDescriptor = -1
     }
 
     /// Sends a signal unless the child has exited.

@@ -5,16 +5,16 @@ import Statistics
 
 extension Demo {
     /// The request rate during the comparison, about three quarters of the backends' capacity.
-    private static let comparisonRate = 400
+    private static let comparisonRequestsPerSecond = 400
     /// The time for counts and queues to reach a steady state.
     private static let settleTime = Duration.milliseconds(300)
 
     /// Measures the cluster under load, and then the same nodes without a cluster under the same load.
-    func playComparison(until due: ContinuousClock.Instant) throws {
+    func runComparisonScenario(until due: ContinuousClock.Instant) throws {
         sendToBackends("calm")
         standaloneNodes = (1...Self.clientShares.count).map { DemoNode(name: "lone-\($0)", files: files) }
         for node in standaloneNodes { try node.start(backendPorts, cluster: nil) }
-        try sendLoadCommand(.rate(Self.comparisonRate))
+        try sendLoadCommand(.rate(Self.comparisonRequestsPerSecond))
         for node in standaloneNodes { try awaitReady(node) }
         // Recently failed backends must be up on all nodes, or the two runs would not be comparable.
         _ = try wait(atMost: .seconds(4)) {
@@ -23,7 +23,7 @@ extension Demo {
         try keepRunning(until: .now + Self.settleTime)
         let window = max(.milliseconds(700), (due - ContinuousClock.now - Self.settleTime) / 2)
         eventLog.log(
-            "\(Self.comparisonRate) requests a second, to the cluster for \(DemoNumberFormat.seconds(window)) ..."
+            "\(Self.comparisonRequestsPerSecond) requests a second, to the cluster for \(DemoNumberFormat.seconds(window)) ..."
         )
         let with = try measure(window)
         isTargetingCluster = false
@@ -31,7 +31,7 @@ extension Demo {
         try keepRunning(until: .now + Self.settleTime)
         eventLog.log("  ... and to the same three nodes without a cluster for \(DemoNumberFormat.seconds(window))")
         let without = try measure(window)
-        let result = DemoComparison(rate: Self.comparisonRate, clustered: with, standalone: without)
+        let result = DemoComparison(rate: Self.comparisonRequestsPerSecond, clustered: with, standalone: without)
         comparison = result
         for line in result.lines { eventLog.log("  \(line)") }
         if script.repeats { try returnToCluster() }
@@ -41,14 +41,14 @@ extension Demo {
         try sendLoadCommand(.startWindow)
         let first = DemoBackendReport.tick(at: .now())
         let began = ContinuousClock.now
-        evenness = LoadEvenness(weights: DemoBackendKind.allCases.map(\.weight), ticks: first...Int.max)
+        loadEvenness = LoadEvenness(weights: DemoBackendKind.allCases.map(\.weight), ticks: first...Int.max)
         try keepRunning(until: began + window)
         let report = try sendLoadCommand(.startWindow)
-        defer { evenness = nil }
+        defer { loadEvenness = nil }
         return DemoComparison.RunResult(
             seconds: (ContinuousClock.now - began).inSeconds,
             responses: report.windowResponses,
-            maxOverMean: evenness?.maxOverMean,
+            peakToMeanLoad: loadEvenness?.peakToMeanLoad,
             p50: report.windowP50,
             p99: report.windowP99
         )
@@ -65,7 +65,7 @@ extension Demo {
             guard let process = node.process else { continue }
             process.send(signal: SIGTERM)
             guard process.waitForExit(until: .now + .seconds(10)) == .exited(0) else {
-                throw DemoError.uncleanExit([node.name], log: files.log(of: node.name))
+                throw DemoError.uncleanExit([node.name], log: files.readLog(of: node.name))
             }
         }
         standaloneNodes = []

@@ -3,14 +3,14 @@ import Statistics
 
 extension Demo {
     /// Drains a backend through one node and undrains it through another.
-    func playDrain(until due: ContinuousClock.Instant) throws {
+    func runDrainScenario(until due: ContinuousClock.Instant) throws {
         let kind = DemoBackendKind.slow
         let (drainer, undrainer) = (nodes[1], nodes[0])
         let began = ContinuousClock.now
         let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
         let inFlight = inFlight(at: kind)
         try sendBackendCommand(.drain(true), kind, at: drainer)
-        let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
+        let took = try waitForAllNodes { $0.state == .draining && $0.name == kind.rawValue }
         eventLog.log(
             "drain of \(target) requested via \(drainer.name), \(inFlight) requests in flight: "
                 + DemoNumberFormat.outcome(took, "applied on all nodes")
@@ -24,7 +24,7 @@ extension Demo {
         }
         try keepRunning(until: due - max(.zero, due - began) * 0.3)
         try sendBackendCommand(.drain(false), kind, at: undrainer)
-        let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
+        let undone = try waitForAllNodes { $0.state == .up && $0.name == kind.rawValue }
         eventLog.log(
             "  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all nodes"))"
         )

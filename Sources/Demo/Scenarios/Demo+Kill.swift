@@ -3,12 +3,12 @@ import Statistics
 
 extension Demo {
     /// Kills the busiest node, shows how the others react, and restarts it.
-    func playKill(until due: ContinuousClock.Instant) throws {
+    func runNodeKillScenario(until due: ContinuousClock.Instant) throws {
         let began = ContinuousClock.now
         let node = nodes[0]
         let others = Array(nodes.dropFirst())
         let inFlight = (node.backends() ?? []).reduce(0) { $0 + $1.inFlight.local }
-        let cutBefore = loadGenerator?.report.lostToKill ?? 0
+        let cutBefore = loadGenerator?.report.requestsLostToNodeKill ?? 0
         try sendLoadCommand(.kill(0))
         let killed = ContinuousClock.now
         node.kill()
@@ -24,12 +24,12 @@ extension Demo {
             eventLog.log(
                 "  node declared dead after \(DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - killed))"
             )
-            logCounts(of: others)
+            logInFlightCounts(of: others)
         } else {
             eventLog.log("  the killed node was not declared dead within 10 s")
         }
         // Only requests in flight at the kill were lost. Later ones went to other nodes.
-        let cut = (loadGenerator?.report.lostToKill ?? 0) - cutBefore
+        let cut = (loadGenerator?.report.requestsLostToNodeKill ?? 0) - cutBefore
         eventLog.log("  \(cut) in-flight requests were lost; later requests went to the surviving nodes")
         try keepRunning(until: began + max(.zero, due - began) * 0.75)
         try restart(node)
@@ -66,7 +66,7 @@ extension Demo {
     }
 
     /// Shows that the dead node's load is no longer counted: the cluster total equals the survivors' local counts.
-    private func logCounts(of others: [DemoNode]) {
+    private func logInFlightCounts(of others: [DemoNode]) {
         let reports = others.map { $0.backends() ?? [] }
         let own = reports.map { $0.reduce(0) { $0 + $1.inFlight.local } }
         let counted = reports.map { $0.reduce(0) { $0 + $1.inFlight.cluster } }

@@ -3,7 +3,7 @@ import Statistics
 
 extension Demo {
     /// Changes a backend's weight through the least busy node, and shows the resulting split on all nodes.
-    func playWeight(until due: ContinuousClock.Instant) throws {
+    func runWeightScenario(until due: ContinuousClock.Instant) throws {
         let kind = DemoBackendKind.steady
         let weight = kind.weight * 4
         guard let node = nodes.last else { return }
@@ -14,7 +14,7 @@ extension Demo {
         let before = RequestSplit(from: first, to: requestsByNode())
         let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
         try sendBackendCommand(.weight(weight), kind, at: node)
-        let took = try waitForAll { $0.weight == weight && $0.name == kind.rawValue }
+        let took = try waitForAllNodes { $0.weight == weight && $0.name == kind.rawValue }
         eventLog.log(
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
                 + DemoNumberFormat.outcome(took, "applied on all nodes")
@@ -23,11 +23,11 @@ extension Demo {
         try keepRunning(until: due - length * 0.1)
         let after = RequestSplit(from: second, to: requestsByNode())
         eventLog.log(
-            "  \(kind.rawValue) now gets \(after.text(of: kind, by: nodes.map(\.name))); "
-                + "before \(before.text(of: kind, by: nodes.map(\.name)))"
+            "  \(kind.rawValue) now gets \(after.formatShare(of: kind, by: nodes.map(\.name))); "
+                + "before \(before.formatShare(of: kind, by: nodes.map(\.name)))"
         )
         try sendBackendCommand(.weight(nil), kind, at: node)
-        let undone = try waitForAll { $0.weight == kind.weight && $0.name == kind.rawValue }
+        let undone = try waitForAllNodes { $0.weight == kind.weight && $0.name == kind.rawValue }
         eventLog.log("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all nodes"))")
         try keepRunning(until: due)
     }
@@ -50,7 +50,7 @@ extension Demo {
     }
 
     /// Waits until every node reports a matching backend, and returns the elapsed time.
-    func waitForAll(_ isAsWanted: (BackendReport) -> Bool) throws -> Duration? {
+    func waitForAllNodes(_ isAsWanted: (BackendReport) -> Bool) throws -> Duration? {
         try wait(atMost: .seconds(2)) {
             self.nodes.allSatisfy { ($0.backends() ?? []).contains(where: isAsWanted) }
         }

@@ -1,7 +1,7 @@
 /// How each node distributed its requests over the backends during an interval.
 struct RequestSplit {
     /// Below this number of requests, counts are shown instead of percentages.
-    private static let countForPercent = 20
+    private static let minRequestsForPercentage = 20
 
     /// The requests in the interval, by node and backend.
     let counts: [[String: Int]]
@@ -21,11 +21,12 @@ struct RequestSplit {
     }
 
     /// Formats a backend's share of each node's requests.
-    func text(of kind: DemoBackendKind, by nodes: [String]) -> String {
+    func formatShare(of kind: DemoBackendKind, by nodes: [String]) -> String {
         zip(nodes, counts).map { name, counts in
             let total = counts.values.reduce(0, +)
             let part = counts[kind.rawValue] ?? 0
-            let share = total >= Self.countForPercent ? "\((part * 100 + total / 2) / total) %" : "\(part) of \(total)"
+            let share =
+                total >= Self.minRequestsForPercentage ? "\((part * 100 + total / 2) / total) %" : "\(part) of \(total)"
             return "\(share) at \(name)"
         }.joined(separator: ", ")
     }

@@ -19,7 +19,7 @@ enum DemoScenario: String, CaseIterable {
     }
 
     /// The minimum time that the scenario needs.
-    var minLength: Duration {
+    var minDuration: Duration {
         switch self {
         case .weight: .milliseconds(1_000)
         case .drain: .milliseconds(1_000)
@@ -30,7 +30,7 @@ enum DemoScenario: String, CaseIterable {
     }
 
     /// The preferred duration, long enough to follow comfortably.
-    var length: Duration {
+    var preferredDuration: Duration {
         switch self {
         case .weight: .seconds(6)
         case .drain: .seconds(6)

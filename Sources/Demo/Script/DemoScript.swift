@@ -27,7 +27,7 @@ struct DemoScript: Equatable {
     init(seconds: Int?) {
         guard let seconds else {
             warmUp = Self.warmUp
-            steps = DemoScenario.allCases.map { Step(scenario: $0, length: $0.length) }
+            steps = DemoScenario.allCases.map { Step(scenario: $0, length: $0.preferredDuration) }
             omittedScenarios = []
             repeats = true
             return
@@ -36,25 +36,25 @@ struct DemoScript: Equatable {
         let all = Duration.seconds(seconds)
         var scenarios: [DemoScenario] = []
         var least = Self.minWarmUp
-        for scenario in Self.scenariosByPriority where least + scenario.minLength <= all {
+        for scenario in Self.scenariosByPriority where least + scenario.minDuration <= all {
             scenarios.append(scenario)
-            least += scenario.minLength
+            least += scenario.minDuration
         }
         omittedScenarios = DemoScenario.allCases.filter { !scenarios.contains($0) }
         scenarios = DemoScenario.allCases.filter(scenarios.contains)
         // Distribute spare time among the scenarios in proportion to their preferred minus their minimum duration.
-        let wanted = scenarios.reduce(Self.warmUp) { $0 + $1.length }
+        let wanted = scenarios.reduce(Self.warmUp) { $0 + $1.preferredDuration }
         let part = min(1, (all - least) / max(wanted - least, .nanoseconds(1)))
         func between(_ low: Duration, _ high: Duration) -> Duration { low + (high - low) * part }
         warmUp = between(Self.minWarmUp, Self.warmUp)
-        steps = scenarios.map { Step(scenario: $0, length: between($0.minLength, $0.length)) }
+        steps = scenarios.map { Step(scenario: $0, length: between($0.minDuration, $0.preferredDuration)) }
         fillRemainingTime(all)
     }
 
     /// Fills the remaining time by repeating the cycle, then by extending the comparison.
     private mutating func fillRemainingTime(_ all: Duration) {
         var left = all - steps.reduce(warmUp) { $0 + $1.length }
-        let again = Self.repeatingScenarios.map { Step(scenario: $0, length: $0.length) }
+        let again = Self.repeatingScenarios.map { Step(scenario: $0, length: $0.preferredDuration) }
         let length = again.reduce(Duration.zero) { $0 + $1.length }
         while omittedScenarios.isEmpty, left >= length {
             steps.insert(contentsOf: again, at: 0)

@@ -7,7 +7,7 @@ struct DemoComparison: Equatable {
         var seconds: Double
         var responses: Int
         /// The ratio of the maximum to the mean in-flight count, normalized by weight.
-        var maxOverMean: Double?
+        var peakToMeanLoad: Double?
         /// Latencies in microseconds.
         var p50: Int
         var p99: Int
@@ -25,15 +25,16 @@ struct DemoComparison: Equatable {
         ])
         for (name, side) in [("clustered nodes", clustered), ("standalone nodes", standalone)] {
             table.add([
-                name, Self.text(side.seconds, decimals: 1), DemoNumberFormat.count(side.responses),
-                side.maxOverMean.map { Self.text($0, decimals: 2) } ?? "-", DemoNumberFormat.milliseconds(side.p50),
+                name, Self.formatDecimal(side.seconds, decimals: 1), DemoNumberFormat.count(side.responses),
+                side.peakToMeanLoad.map { Self.formatDecimal($0, decimals: 2) } ?? "-",
+                DemoNumberFormat.milliseconds(side.p50),
                 DemoNumberFormat.milliseconds(side.p99),
             ])
         }
         return table.lines
     }
 
-    private static func text(_ value: Double, decimals: Int) -> String {
+    private static func formatDecimal(_ value: Double, decimals: Int) -> String {
         let unit = decimals == 1 ? 10 : 100
         let whole = Int((value * Double(unit)).rounded())
         let rest = "\(whole % unit)"

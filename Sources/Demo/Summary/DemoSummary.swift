@@ -31,7 +31,7 @@ struct DemoSummary {
         let seconds = max(elapsed.inSeconds, 0.001)
         var totals = TextTable([
             ("requests", .left),
-            (DemoNumberFormat.count(load.responseCount + load.noResponseCount + load.lostToKill), .left),
+            (DemoNumberFormat.count(load.responseCount + load.noResponseCount + load.requestsLostToNodeKill), .left),
         ])
         totals.add([
             "rate", "\(DemoNumberFormat.count(Int(Double(load.responseCount) / seconds))) responses per second",
@@ -48,11 +48,12 @@ struct DemoSummary {
                 + "(\(DemoNumberFormat.count(load.responsesByStatusClass[4])) got 5xx, \(DemoNumberFormat.count(load.noResponseCount)) got no response)",
         ])
         totals.add([
-            "cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (expected; not counted as failures)",
+            "cut off by kill -9",
+            "\(DemoNumberFormat.count(load.requestsLostToNodeKill)) (expected; not counted as failures)",
         ])
-        totals.add(["failed over", "\(DemoNumberFormat.count(load.failedOver))"])
-        if load.skipped > 0 {
-            totals.add(["not sent", "\(DemoNumberFormat.count(load.skipped)) (too many in flight)"])
+        totals.add(["failed over", "\(DemoNumberFormat.count(load.failoverCount))"])
+        if load.skippedRequestCount > 0 {
+            totals.add(["not sent", "\(DemoNumberFormat.count(load.skippedRequestCount)) (too many in flight)"])
         }
         return totals.lines
     }
@@ -64,7 +65,7 @@ struct DemoSummary {
         let total = backends.reduce(0) { $0 + $1.line.requests }
         for backend in backends {
             table.add([
-                backend.kind.rawValue, backend.kind.behaviour, DemoNumberFormat.count(backend.line.requests),
+                backend.kind.rawValue, backend.kind.behaviorDescription, DemoNumberFormat.count(backend.line.requests),
                 DemoNumberFormat.percent(backend.line.requests, of: total),
                 DemoNumberFormat.count(backend.line.failures),
             ])

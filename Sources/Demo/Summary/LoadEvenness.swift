@@ -20,7 +20,7 @@ struct LoadEvenness {
     }
 
     /// The average ratio over all ticks that every backend sampled and that had load, or nil if there are none.
-    var maxOverMean: Double? {
+    var peakToMeanLoad: Double? {
         var sum = 0.0
         var count = 0
         for moment in inFlightByTick.values {

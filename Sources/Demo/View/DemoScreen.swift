@@ -6,15 +6,15 @@ final class DemoScreen {
 
     private var previous: DemoView.Snapshot?
     private var lastDrawTime: ContinuousClock.Instant?
-    private var isRestored = false
+    private var isTerminalRestored = false
 
     /// Enters full-screen mode.
     init() {
-        Screen.enter()
+        Screen.enterFullScreen()
     }
 
     /// Whether it is time to draw again.
-    var isDue: Bool { lastDrawTime.map { .now - $0 >= Self.interval } ?? true }
+    var isRedrawDue: Bool { lastDrawTime.map { .now - $0 >= Self.interval } ?? true }
 
     /// Redraws the screen with a new snapshot.
     func draw(_ now: DemoView.Snapshot, elapsed: Duration, events: [String]) {
@@ -27,8 +27,8 @@ final class DemoScreen {
     /// Restores the terminal.
     ///
     /// Further calls do nothing.
-    func leave() {
-        if !isRestored { Screen.leave() }
-        isRestored = true
+    func restoreTerminal() {
+        if !isTerminalRestored { Screen.leaveFullScreen() }
+        isTerminalRestored = true
     }
 }

@@ -9,7 +9,7 @@ struct DemoView {
         var dashboardURL: String
         var nodes: [String]
         /// The node whose member list is shown.
-        var observer: String
+        var observingNodeName: String
         var members: [MemberReport]
         /// Each node's view of the backends, or nil for a node that is down.
         var reports: [[BackendReport]?]
@@ -38,7 +38,7 @@ struct DemoView {
     private var nodeLines: [ScreenLine] {
         var table = TextTable([
             ("NODE", .left), ("STATE", .left), ("READY", .left), ("IN FLIGHT", .right), ("RESPONSES/S", .right),
-            ("(as \(current.observer) sees it)", .left),
+            ("(as \(current.observingNodeName) sees it)", .left),
         ])
         var styles = [ScreenLine.Style.heading]
         for (index, name) in current.nodes.enumerated() {
@@ -67,7 +67,7 @@ struct DemoView {
             let reports = current.reports.map { $0?.first { $0.name == backend.kind.rawValue } }
             let first = reports.compactMap { $0 }.first
             let earlier = previous.map { $0.backends[index].line.requests }
-            var cells = [backend.kind.rawValue, backend.kind.behaviour, first?.state.rawValue ?? "-"]
+            var cells = [backend.kind.rawValue, backend.kind.behaviorDescription, first?.state.rawValue ?? "-"]
             cells.append(first.map { "\($0.weight)" } ?? "-")
             for report in reports { cells.append(report.map { "\($0.inFlight.local)" } ?? "-") }
             cells.append(first.map { "\($0.inFlight.cluster)" } ?? "-")
@@ -92,7 +92,8 @@ struct DemoView {
                     + "\(DemoNumberFormat.count(load.responseCount)) in all, \(latency)"
             ),
             ScreenLine(
-                text: "\(failures); cut off by kill -9: \(load.lostToKill); failed over: \(load.failedOver)",
+                text:
+                    "\(failures); cut off by kill -9: \(load.requestsLostToNodeKill); failed over: \(load.failoverCount)",
                 style: load.failures > 0 ? .alarm : .plain
             ),
         ]

@@ -11,7 +11,7 @@ package typealias ContainerEngineRequest =
 /// Watches a Docker-compatible engine and publishes the configuration from container labels.
 package struct ContainerWatch: Sendable {
     /// The timeout for a complete response from the engine.
-    private static let timeout = Duration.seconds(10)
+    private static let requestTimeout = Duration.seconds(10)
     /// How long to stream events before relisting anyway, because a connection may drop unnoticed.
     private static let resyncInterval = Duration.seconds(60)
     /// The maximum multiplier for the retry delay.
@@ -105,11 +105,11 @@ package struct ContainerWatch: Sendable {
     /// `eventsError`: The previous attempt's event stream error, if any.
     private func watchEvents(_ eventsError: String?, _ publish: (SourceState) -> Void) async -> WatchResult {
         // Negotiate the API version, because engines reject versions that are too old or too new.
-        let ping = await self.request("/_ping", Self.timeout, nil)
+        let ping = await self.request("/_ping", Self.requestTimeout, nil)
         guard case .response(200, _, _) = ping else { return .failed(ping.errorMessage(of: "/_ping")) }
         let named = ping["api-version"].flatMap { $0.allSatisfy("0123456789.".contains) ? $0 : nil }
         let version = named.map { "/v\($0)" } ?? ""
-        let count = Counter()
+        let count = EventCounter()
         let (signals, signaler) = AsyncStream.makeStream(of: Int.self, bufferingPolicy: .bufferingNewest(1))
         signaler.yield(count.next())
         let events = Task {
@@ -119,10 +119,10 @@ package struct ContainerWatch: Sendable {
         }
         var listed = 0
         for await number in signals where number > listed {
-            if listed > 0 { await self.waitForQuiet(count) }
+            if listed > 0 { await self.debounceEvents(count) }
             listed = count.value
             let path = "\(version)/containers/json"
-            let response = await self.request(path, Self.timeout, nil)
+            let response = await self.request(path, Self.requestTimeout, nil)
             guard case .response(200, _, let body) = response else { return .failed(response.errorMessage(of: path)) }
             let networks = self.networks()
             guard let containers = ListedContainer.containers(in: body, isShared: networks.contains) else {
@@ -141,7 +141,7 @@ package struct ContainerWatch: Sendable {
     }
 
     /// Waits until container events stop arriving, for at most ``maxDebounceRounds`` intervals.
-    private func waitForQuiet(_ count: Counter) async {
+    private func debounceEvents(_ count: EventCounter) async {
         for _ in 0..<Self.maxDebounceRounds {
             let before = count.value
             try? await Task.sleep(for: self.debounceInterval)
@@ -150,7 +150,7 @@ package struct ContainerWatch: Sendable {
     }
 }
 
-private final class Counter: Sendable {
+private final class EventCounter: Sendable {
     private let count = Atomic<Int>(0)
 
     var value: Int { self.count.load(ordering: .relaxed) }

@@ -74,12 +74,12 @@ struct ListedContainer: Decodable {
         let listed = elements.compactMap(\.container)
         return listed.map { own in
             // A container that shares another's network namespace has no addresses or ports itself.
-            let networkOwner = own.networkOwner.flatMap { id in listed.first { $0.id == id } } ?? own
+            let networkOwner = own.networkOwnerID.flatMap { id in listed.first { $0.id == id } } ?? own
             return Container(
                 name: own.name,
                 labels: own.labels ?? [:],
                 networks: networkOwner.networks(isShared: isShared),
-                ports: Set(own.portNumbers + networkOwner.portNumbers).sorted(),
+                ports: Set(own.tcpPorts + networkOwner.tcpPorts).sorted(),
                 isReady: own.isReady,
                 creationTime: own.created
             )
@@ -95,12 +95,12 @@ struct ListedContainer: Decodable {
     }
 
     /// The ID of the container whose network namespace this one shares.
-    private var networkOwner: String? {
+    private var networkOwnerID: String? {
         guard let mode = host?.mode, mode.hasPrefix("container:") else { return nil }
         return String(mode.dropFirst("container:".count))
     }
 
-    private var portNumbers: [Int] { (ports ?? []).filter { $0.type == "tcp" }.map(\.number) }
+    private var tcpPorts: [Int] { (ports ?? []).filter { $0.type == "tcp" }.map(\.number) }
 
     /// Whether the container is running and healthy.
     ///
@@ -113,7 +113,7 @@ struct ListedContainer: Decodable {
     private func networks(isShared: (String) -> Bool) -> [Container.Network] {
         (settings?.networks ?? [:]).sorted { $0.key < $1.key }.compactMap { name, endpoint in
             let addresses = [endpoint.address, endpoint.ipv6Address].compactMap(\.self).filter { !$0.isEmpty }
-            return addresses.first.map { Container.Network(name: name, address: $0, isShared: isShared($0)) }
+            return addresses.first.map { Container.Network(name: name, address: $0, isSharedWithNode: isShared($0)) }
         }
     }
 }

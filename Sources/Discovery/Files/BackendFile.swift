@@ -5,7 +5,7 @@ import Glibc
 /// The contents of a file with a list of backends, as of the last read.
 package struct BackendFile: Sendable {
     /// How often a backend list file is polled for changes.
-    static let interval = lifetime...lifetime
+    static let pollInterval = lifetime...lifetime
     private static let lifetime = Duration.milliseconds(500)
 
     /// The file's metadata when it was read, used to detect changes.
@@ -41,7 +41,7 @@ package struct BackendFile: Sendable {
             return
         }
         do throws(ReadFailure) {
-            let bytes = try Self.bytes(of: descriptor, size: Int(status.st_size))
+            let bytes = try Self.readBytes(of: descriptor, size: Int(status.st_size))
             result = DiscoveryResult(list: bytes, named: path, lifetime: Self.lifetime)
         } catch {
             result = .failed(reason: "cannot be read: \(Self.errorDescription(error.code))")
@@ -53,7 +53,7 @@ package struct BackendFile: Sendable {
     }
 
     /// Reads a file whose expected length is `size`, stopping just past the size limit.
-    private static func bytes(of descriptor: CInt, size: Int) throws(ReadFailure) -> [UInt8] {
+    private static func readBytes(of descriptor: CInt, size: Int) throws(ReadFailure) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: min(max(4_095, size), 65_535) + 1)
         while bytes.count <= Configuration.fileSizeLimit {

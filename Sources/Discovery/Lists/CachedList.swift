@@ -1,11 +1,11 @@
 /// How long the last good discovery result stays in use after lookups fail or return nothing.
 struct StaleListPolicy: Sendable, Equatable {
     /// How long the last good result is kept while lookups return no entries.
-    var empty: Duration
+    var holdWhileEmpty: Duration
     /// How long the last good result is kept while lookups fail.
     ///
     /// Nil keeps it indefinitely.
-    var failed: Duration?
+    var holdWhileFailing: Duration?
 }
 
 /// The reason why a discovery lookup failed or returned no entries.
@@ -22,11 +22,11 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
     /// Empty before the first successful lookup and after a stale result has expired.
     private(set) var values: [Value] = []
     /// The time of the last lookup that returned entries.
-    private(set) var confirmedAt: ContinuousClock.Instant?
+    private(set) var lastSuccessTime: ContinuousClock.Instant?
     /// The problem with the latest lookup, if any.
     private(set) var problem: LookupProblem?
     /// Whether any lookup has completed, even with a failure.
-    private(set) var hasResult = false
+    private(set) var hasCompletedLookup = false
     /// Whether this node or a peer ever loaded the list, even if it was empty.
     private(set) var wasLoaded = false
     /// When the current run of empty results began.
@@ -45,13 +45,13 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
         at now: ContinuousClock.Instant,
         hold: StaleListPolicy
     ) -> Bool {
-        let before = (values, hasResult, wasLoaded)
-        hasResult = true
+        let before = (values, hasCompletedLookup, wasLoaded)
+        hasCompletedLookup = true
         if case .failed = result { wasLoaded = wasLoaded || fromPeers != nil } else { wasLoaded = true }
         switch result {
         case .found(let found, _) where !found.isEmpty:
             values = found
-            confirmedAt = now
+            lastSuccessTime = now
             (problem, emptySince, failedSince) = (nil, nil, nil)
         case .found:
             recordEmpty("the list is empty", at: now, hold: hold)
@@ -61,10 +61,10 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
             problem = LookupProblem(reason: reason, isEmptyResult: false)
             let since = failedSince ?? now
             failedSince = since
-            if let fromPeers, confirmedAt.map({ $0 < now - fromPeers.age }) ?? true {
-                (values, confirmedAt) = (fromPeers.values, now - fromPeers.age)
+            if let fromPeers, lastSuccessTime.map({ $0 < now - fromPeers.age }) ?? true {
+                (values, lastSuccessTime) = (fromPeers.values, now - fromPeers.age)
             }
-            if let limit = hold.failed, now - max(since, confirmedAt ?? since) >= limit { values = [] }
+            if let limit = hold.holdWhileFailing, now - max(since, lastSuccessTime ?? since) >= limit { values = [] }
         }
         return before.0 != values || !before.1 || before.2 != wasLoaded
     }
@@ -74,6 +74,6 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
         problem = LookupProblem(reason: reason, isEmptyResult: true)
         let since = emptySince ?? now
         (emptySince, failedSince) = (since, nil)
-        if now - since >= hold.empty { values = [] }
+        if now - since >= hold.holdWhileEmpty { values = [] }
     }
 }

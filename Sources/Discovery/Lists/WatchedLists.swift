@@ -1,7 +1,7 @@
 /// The pools to recompute and the event to log after a discovery lookup.
 struct LookupEffects: Sendable, Equatable {
     /// Pools whose backends may have changed.
-    var pools: Set<String> = []
+    var affectedPools: Set<String> = []
     var event: DiscoveryEvent?
 }
 
@@ -30,12 +30,12 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     }
 
     /// How long an unused list is kept, so that it is available after a rejected reload or when an address returns.
-    private static var retention: Duration { .seconds(60) }
+    private static var unusedListRetention: Duration { .seconds(60) }
 
     /// The shortest and the longest time between two lookups of a list.
-    var interval: ClosedRange<Duration>
+    var lookupIntervalRange: ClosedRange<Duration>
     /// How long a stale list stays in use.
-    var hold: StaleListPolicy
+    var stalePolicy: StaleListPolicy
     private var lists: [Key: List] = [:]
     /// The time of each source's next lookup, or of its eviction if no pool uses it.
     ///
@@ -43,16 +43,16 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     private var schedule: [Key: ContinuousClock.Instant] = [:]
     private var keysByPool: [String: Set<Key>] = [:]
 
-    init(interval: ClosedRange<Duration>, hold: StaleListPolicy) {
-        self.interval = interval
-        self.hold = hold
+    init(lookupIntervalRange: ClosedRange<Duration>, stalePolicy: StaleListPolicy) {
+        self.lookupIntervalRange = lookupIntervalRange
+        self.stalePolicy = stalePolicy
     }
 
     /// Whether no discovery source of this kind is in use or still cached.
     var isEmpty: Bool { lists.isEmpty }
 
     /// Whether every source in use has completed at least one lookup, successfully or not.
-    var allHaveResults: Bool { lists.values.allSatisfy { $0.cached.hasResult || $0.pools.isEmpty } }
+    var allHaveResults: Bool { lists.values.allSatisfy { $0.cached.hasCompletedLookup || $0.pools.isEmpty } }
 
     /// The pool's discovery sources that have never been loaded.
     func unloadedKeys(of pool: String) -> [Key] { keys(of: pool).filter { lists[$0]?.cached.wasLoaded == false } }
@@ -69,7 +69,9 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         keysByPool[pool] = keys.isEmpty ? nil : keys
         for key in before.subtracting(keys) {
             lists[key]?.pools.remove(pool)
-            if lists[key]?.pools.isEmpty == true, schedule[key] != nil { schedule[key] = now + Self.retention }
+            if lists[key]?.pools.isEmpty == true, schedule[key] != nil {
+                schedule[key] = now + Self.unusedListRetention
+            }
         }
         for key in keys.subtracting(before) {
             if lists[key] == nil { schedule[key] = now }
@@ -106,11 +108,11 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         for key: Key,
         at now: ContinuousClock.Instant,
         jitter: Double,
-        interval customInterval: ClosedRange<Duration>? = nil
+        lookupIntervalRange customInterval: ClosedRange<Duration>? = nil
     ) -> LookupEffects {
         guard var list = lists[key] else { return LookupEffects() }
         let before = list.cached
-        let hasChanged = list.cached.receive(result, or: fromPeers, at: now, hold: hold)
+        let hasChanged = list.cached.receive(result, or: fromPeers, at: now, hold: stalePolicy)
         list.failureCount += list.cached.problem == nil ? 0 : 1
         list.consecutiveFailures = list.cached.problem?.isEmptyResult == false ? list.consecutiveFailures + 1 : 0
         list.nextLookupTime =
@@ -119,11 +121,11 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
                 after: result,
                 failures: list.consecutiveFailures,
                 jitter: jitter,
-                within: customInterval ?? interval
+                within: customInterval ?? lookupIntervalRange
             )
         lists[key] = list
-        schedule[key] = list.pools.isEmpty ? now + Self.retention : list.nextLookupTime
-        var outcome = LookupEffects(pools: hasChanged ? list.pools : [])
+        schedule[key] = list.pools.isEmpty ? now + Self.unusedListRetention : list.nextLookupTime
+        var outcome = LookupEffects(affectedPools: hasChanged ? list.pools : [])
         if let problem = list.cached.problem {
             let kept = list.cached.values.count
             // The expiry of the stale list is also reported.
@@ -139,7 +141,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     /// Schedules the earliest allowed lookup of a source whose cached result may be outdated.
     mutating func refreshSoon(_ key: Key, at now: ContinuousClock.Instant) {
         guard let list = lists[key], !list.pools.isEmpty, let due = schedule[key] else { return }
-        let earliest = list.lastLookupTime.map { max(now, $0 + interval.lowerBound) } ?? now
+        let earliest = list.lastLookupTime.map { max(now, $0 + lookupIntervalRange.lowerBound) } ?? now
         schedule[key] = min(due, earliest)
     }
 

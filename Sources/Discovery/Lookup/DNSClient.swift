@@ -119,7 +119,7 @@ final class DNSClient: Sendable {
             waits += channel.pollDescriptors
             return start..<waits.count
         }
-        _ = poll(&waits, nfds_t(waits.count), channels.compactMap(\.nextTimeout).min() ?? -1)
+        _ = poll(&waits, nfds_t(waits.count), channels.compactMap(\.nextTimeoutMilliseconds).min() ?? -1)
         var rung: UInt64 = 0
         if waits[0].revents != 0 { _ = read(wakeupDescriptor, &rung, MemoryLayout<UInt64>.size) }
         for (channel, range) in zip(channels, ranges) { channel.processEvents(waits[range]) }

@@ -15,7 +15,7 @@ struct DNSRecords: Sendable, Equatable {
     /// Whether the answer did not fit into a datagram, so that records are missing.
     var isTruncated = false
     /// The lowest TTL of the records, or the negative TTL if the response has none.
-    var lifetime = Duration.zero
+    var ttl = Duration.zero
 
     init() {}
 
@@ -27,15 +27,15 @@ struct DNSRecords: Sendable, Equatable {
         }
         var lifetimes: [UInt32] = []
         var isWhole = true
-        let isRead = Self.read(&parser, ns_s_an, recordCount: parser._counts.1) { record in
+        let isRead = Self.parseSection(&parser, ns_s_an, recordCount: parser._counts.1) { record in
             lifetimes.append(record.ttl)
             if let address = Self.address(record) { addresses.append(address) }
             if record.type == DNSRecordType.alias.rawValue, cnameTarget == nil {
-                cnameTarget = Self.target(record, at: 0, in: message)
+                cnameTarget = Self.targetName(record, at: 0, in: message)
             }
             guard record.type == DNSRecordType.service.rawValue else { return }
-            if let target = Self.target(record, at: 6, in: message) {
-                if let service = Self.service(record, target: target) { srvRecords.append(service) }
+            if let target = Self.targetName(record, at: 6, in: message) {
+                if let service = Self.srvRecord(record, target: target) { srvRecords.append(service) }
             } else {
                 isWhole = false
             }
@@ -45,20 +45,20 @@ struct DNSRecords: Sendable, Equatable {
         isTruncated = Self.isTruncated(message)
         if recordCount == 0 {
             // The negative TTL comes from the zone's SOA record (RFC 2308 section 5).
-            _ = Self.read(&parser, ns_s_ns, recordCount: parser._counts.2) { record in
+            _ = Self.parseSection(&parser, ns_s_ns, recordCount: parser._counts.2) { record in
                 if let lifetime = Self.negativeTTL(record) { lifetimes.append(lifetime) }
             }
         } else if !srvRecords.isEmpty {
             var known: [String: [ScopedAddress]] = [:]
             // The additional section is optional: targets whose addresses are missing there are looked up separately.
-            _ = Self.read(&parser, ns_s_ar, recordCount: parser._counts.3) { record in
+            _ = Self.parseSection(&parser, ns_s_ar, recordCount: parser._counts.3) { record in
                 guard let address = Self.address(record) else { return }
                 lifetimes.append(record.ttl)
                 known[Self.ownerName(record).lowercased(), default: []].append(address)
             }
             for index in srvRecords.indices { srvRecords[index].addresses = known[srvRecords[index].target] ?? [] }
         }
-        lifetime = lifetimes.map(Self.duration).min() ?? .zero
+        ttl = lifetimes.map(Self.ttlDuration).min() ?? .zero
     }
 
     /// Whether the TC bit is set in the message header (RFC 1035 section 4.1.1).
@@ -67,7 +67,7 @@ struct DNSRecords: Sendable, Equatable {
     /// Parses each record in a section of a DNS message.
     ///
     /// Returns false if one is malformed.
-    private static func read(
+    private static func parseSection(
         _ parser: inout ns_msg,
         _ section: ns_sect,
         recordCount: UInt16,
@@ -84,11 +84,11 @@ struct DNSRecords: Sendable, Equatable {
     /// Converts a TTL to a duration.
     ///
     /// A TTL with the highest bit set counts as zero (RFC 2181 section 8).
-    private static func duration(_ lifetime: UInt32) -> Duration {
+    private static func ttlDuration(_ lifetime: UInt32) -> Duration {
         .seconds(lifetime > UInt32(Int32.max) ? 0 : Int64(lifetime))
     }
 
-    private static func data(_ record: ns_rr) -> UnsafeBufferPointer<UInt8> {
+    private static func recordData(_ record: ns_rr) -> UnsafeBufferPointer<UInt8> {
         UnsafeBufferPointer(start: record.rdata, count: Int(record.rdlength))
     }
 
@@ -99,14 +99,14 @@ struct DNSRecords: Sendable, Equatable {
     private static func address(_ record: ns_rr) -> ScopedAddress? {
         switch (record.type, record.rdlength) {
         case (DNSRecordType.ipv4.rawValue, 4), (DNSRecordType.ipv6.rawValue, 16):
-            ScopedAddress(bytes: Array(data(record)))
+            ScopedAddress(bytes: Array(recordData(record)))
         default: nil
         }
     }
 
     /// The unvalidated target name of an SRV or CNAME record, or nil if its encoding is malformed.
-    private static func target(_ record: ns_rr, at start: Int, in message: UnsafeBufferPointer<UInt8>) -> String? {
-        let data = data(record)
+    private static func targetName(_ record: ns_rr, at start: Int, in message: UnsafeBufferPointer<UInt8>) -> String? {
+        let data = recordData(record)
         guard data.count > start, let first = message.baseAddress, let name = data.baseAddress else { return nil }
         var text = [CChar](repeating: 0, count: Int(NS_MAXDNAME))
         guard ns_name_uncompress(first, first + message.count, name + start, &text, text.count) > 0 else { return nil }
@@ -114,8 +114,8 @@ struct DNSRecords: Sendable, Equatable {
     }
 
     /// Parses an SRV record: priority, weight and port precede the target (RFC 2782).
-    private static func service(_ record: ns_rr, target: String) -> ServiceRecord? {
-        let data = data(record)
+    private static func srvRecord(_ record: ns_rr, target: String) -> ServiceRecord? {
+        let data = recordData(record)
         let numbers = [0, 2, 4].map { Int(data[$0]) << 8 | Int(data[$0 + 1]) }
         // The target "." means that the service does not exist. Other targets must be valid domain names, since the text may come
         // from anybody and is written to logs and terminals.
@@ -124,7 +124,7 @@ struct DNSRecords: Sendable, Equatable {
     }
 
     private static func negativeTTL(_ record: ns_rr) -> UInt32? {
-        let data = data(record)
+        let data = recordData(record)
         guard record.type == UInt16(ns_t_soa.rawValue), data.count > 20 else { return nil }
         return min(record.ttl, data.suffix(4).reduce(0) { $0 << 8 | UInt32($1) })
     }

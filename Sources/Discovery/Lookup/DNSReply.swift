@@ -21,7 +21,7 @@ enum DNSReply: Sendable, Equatable {
         case ARES_SUCCESS where isTruncated, ARES_ENODATA where isTruncated:
             self = DNSRecords(message).map(Self.records) ?? .truncated
         case ARES_SUCCESS: self = DNSRecords(message).map(Self.records) ?? .failure
-        case ARES_ENODATA, ARES_ENOTFOUND: self = .none(lifetime: DNSRecords(message)?.lifetime ?? .zero)
+        case ARES_ENODATA, ARES_ENOTFOUND: self = .none(lifetime: DNSRecords(message)?.ttl ?? .zero)
         // The name became too long when a search domain was appended.
         case ARES_EBADNAME: self = .none(lifetime: .zero)
         case ARES_ETIMEOUT: self = .timeout
@@ -34,5 +34,5 @@ enum DNSReply: Sendable, Equatable {
     }
 
     /// Whether a DNS server sent a usable response, including NXDOMAIN and NODATA.
-    var isAnswer: Bool { self != .timeout && self != .failure && self != .truncated }
+    var isUsableResponse: Bool { self != .timeout && self != .failure && self != .truncated }
 }

@@ -19,12 +19,12 @@ final class DualStackAddressCache: Sendable {
     private let entries = Mutex<[String: Entry]>([:])
 
     /// Combines the answers for IPv4 and IPv6, in either order.
-    func join(_ one: DNSReply, _ other: DNSReply, for name: String) -> DNSReply {
+    func mergeReplies(_ one: DNSReply, _ other: DNSReply, for name: String) -> DNSReply {
         // If one family is empty and the other failed, report the failure: that family may have addresses.
         guard let first = Self.recordsWithAddresses(one) ?? Self.recordsWithAddresses(other) else {
-            return one.isAnswer ? other : one
+            return one.isUsableResponse ? other : one
         }
-        guard one.isAnswer, other.isAnswer else {
+        guard one.isUsableResponse, other.isUsableResponse else {
             var joined = first
             joined.addresses += cachedAddresses(for: name).filter { $0.isIPv6 != first.addresses[0].isIPv6 }
             return .records(joined)
@@ -35,7 +35,7 @@ final class DualStackAddressCache: Sendable {
         }
         var joined = first
         joined.addresses += second.addresses
-        joined.lifetime = min(first.lifetime, second.lifetime)
+        joined.ttl = min(first.ttl, second.ttl)
         store(joined.addresses, for: name)
         return .records(joined)
     }

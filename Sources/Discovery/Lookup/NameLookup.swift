@@ -10,7 +10,7 @@ package protocol NameLookup: Sendable {
     /// Finds the SRV records of a name.
     func services(of name: String) async -> DiscoveryResult<ServiceRecord>
     /// The CNAME target of a fully qualified name, or nil if there is none or the lookup fails.
-    func alias(of name: String) async -> String?
+    func cnameTarget(of name: String) async -> String?
 }
 
 extension NameLookup {
@@ -18,7 +18,7 @@ extension NameLookup {
     package func apply(_ settings: Configuration.ResolverSettings) {}
 
     /// Returns nil by default.
-    package func alias(of name: String) async -> String? { nil }
+    package func cnameTarget(of name: String) async -> String? { nil }
 }
 
 /// The result of a lookup.

@@ -9,7 +9,7 @@ final class NameServerChannel {
     /// Whether the channel uses only TCP, with a single attempt, for responses too large for UDP.
     let forcesTCP: Bool
     private let channel: OpaquePointer
-    private let pending = Counter()
+    private let pending = PendingQueryCounter()
     /// The EDNS payload size, which avoids IP fragmentation (DNS flag day 2020).
     private static let maxUDPPayload: CInt = 1_232
 
@@ -20,7 +20,7 @@ final class NameServerChannel {
     init?(_ settings: NameServerSettings, forcesTCP: Bool) {
         self.settings = settings
         self.forcesTCP = forcesTCP
-        guard Self.libraryStatus == ARES_SUCCESS else { return nil }
+        guard Self.aresInitStatus == ARES_SUCCESS else { return nil }
         var options = cares_options()
         // Accept truncated responses, because TCP may be blocked. EDNS makes them rare.
         options.known.flags =
@@ -48,7 +48,7 @@ final class NameServerChannel {
         ares_destroy(channel)
     }
 
-    private static let libraryStatus = ares_library_init(ARES_LIB_INIT_ALL)
+    private static let aresInitStatus = ares_library_init(ARES_LIB_INIT_ALL)
 
     /// Sends a query.
     ///
@@ -86,7 +86,7 @@ final class NameServerChannel {
     }
 
     /// Milliseconds until the next timeout; nil when no query is in progress.
-    var nextTimeout: CInt? {
+    var nextTimeoutMilliseconds: CInt? {
         var time = timeval()
         guard ares_timeout(channel, nil, &time) != nil else { return nil }
         // Rounded up: otherwise the loop would spin during the last millisecond.
@@ -107,16 +107,16 @@ final class NameServerChannel {
     /// The context of a query that c-ares passes to its callback.
     private final class QueryContext {
         let question: DNSQuery
-        let pending: Counter
+        let pending: PendingQueryCounter
 
-        init(_ question: DNSQuery, _ pending: Counter) {
+        init(_ question: DNSQuery, _ pending: PendingQueryCounter) {
             self.question = question
             self.pending = pending
         }
     }
 
     /// A counter in a separate object, since callbacks may use it after the channel is gone.
-    private final class Counter {
+    private final class PendingQueryCounter {
         var value = 0
     }
 }

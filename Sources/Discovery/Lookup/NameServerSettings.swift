@@ -5,7 +5,7 @@ struct NameServerSettings: Sendable, Equatable {
     /// Name servers in the order in which they are asked, each an IP address with a port; never empty.
     var servers: [String] = []
     /// The search domains for short names.
-    var domains: [String] = []
+    var searchDomains: [String] = []
     /// Names with at least this many dots are first tried as absolute (`ndots`).
     var ndots = 1
     /// The timeout before the next server is tried.
@@ -25,23 +25,23 @@ struct NameServerSettings: Sendable, Equatable {
     /// - Parameters:
     ///   - text: The text.
     ///   - host: The host's own name: without search domains in the settings, its domain is used.
-    ///   - domains: `LOCALDOMAIN` of the environment, which replaces the file's domains.
+    ///   - searchDomains: `LOCALDOMAIN` of the environment, which replaces the file's domains.
     ///   - options: `RES_OPTIONS` of the environment, which are applied after the file's options.
-    init(_ text: String, host: String = "", domains: String? = nil, options: String? = nil) {
-        self.domains = host.firstIndex(of: ".").map { Self.domains([host[$0...].dropFirst()]) } ?? []
+    init(_ text: String, host: String = "", searchDomains: String? = nil, options: String? = nil) {
+        self.searchDomains = host.firstIndex(of: ".").map { Self.searchDomains([host[$0...].dropFirst()]) } ?? []
         // Keywords must be at the beginning of a line.
         for line in text.split(whereSeparator: \.isNewline) where line.first?.isLetter == true {
             let words = line.split { $0 == " " || $0 == "\t" }
             switch words[0] {
             case "nameserver" where words.count > 1 && servers.count < Self.serverLimit:
                 if let address = ScopedAddress(String(words[1])) { servers.append(Self.server(address)) }
-            case "domain": self.domains = Self.domains(words.dropFirst().prefix(1))
-            case "search": self.domains = Self.domains(words.dropFirst())
+            case "domain": self.searchDomains = Self.searchDomains(words.dropFirst().prefix(1))
+            case "search": self.searchDomains = Self.searchDomains(words.dropFirst())
             case "options": for word in words.dropFirst() { applyOption(word) }
             default: break
             }
         }
-        if let domains { self.domains = Self.domains(domains.split(separator: " ")) }
+        if let searchDomains { self.searchDomains = Self.searchDomains(searchDomains.split(separator: " ")) }
         for word in options?.split(separator: " ") ?? [] { applyOption(word) }
         if servers.isEmpty { servers = ["127.0.0.1:53"] }
     }
@@ -49,9 +49,9 @@ struct NameServerSettings: Sendable, Equatable {
     /// The fully qualified names to try, in order.
     ///
     /// A trailing dot disables the search domains.
-    func candidates(for name: String) -> [String] {
+    func searchCandidates(for name: String) -> [String] {
         if name.hasSuffix(".") { return [String(name.dropLast())] }
-        let searched = domains.map { "\(name).\($0)" }
+        let searched = searchDomains.map { "\(name).\($0)" }
         return name.count { $0 == "." } >= ndots ? [name] + searched : searched + [name]
     }
 
@@ -59,7 +59,7 @@ struct NameServerSettings: Sendable, Equatable {
         address.isIPv6 ? "[\(address)]:53" : "\(address):53"
     }
 
-    private static func domains(_ words: some Sequence<Substring>) -> [String] {
+    private static func searchDomains(_ words: some Sequence<Substring>) -> [String] {
         words.map { String($0.hasSuffix(".") ? $0.dropLast() : $0) }.filter { !$0.isEmpty }
     }
 

@@ -9,13 +9,13 @@ import Synchronization
 /// mDNS, from systemd-machined or from a directory service.
 package final class Resolver: NameLookup {
     /// The timeout for the system's resolver; it continues in the background, and the next lookup uses its result.
-    private static let systemTimeout = Duration.seconds(2)
+    private static let systemResolverTimeout = Duration.seconds(2)
     /// The TTL assumed for results without one, such as those of the system resolver.
     private static let defaultTTL = Duration.seconds(5)
     /// Responses with at least this many records are requested again over TCP.
     ///
     /// Consul omits further records over UDP without setting the TC bit.
-    private static let tcpRetryThreshold = 3
+    private static let tcpRetryRecordCount = 3
 
     private let dnsClient = DNSClient()
     private let system: SystemLookup
@@ -39,7 +39,7 @@ package final class Resolver: NameLookup {
             NameServerSettings(
                 text,
                 host: Self.hostName,
-                domains: getenv("LOCALDOMAIN").map { String(cString: $0) },
+                searchDomains: getenv("LOCALDOMAIN").map { String(cString: $0) },
                 options: getenv("RES_OPTIONS").map { String(cString: $0) }
             )
         }
@@ -62,7 +62,7 @@ package final class Resolver: NameLookup {
         if let known = hostsFile.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
         let result = await search(name, for: "address", using: queryAddresses) { $0.addresses.sortedUnique }
         if case .found = result { return result }
-        let known = await system.addresses(of: name, waitingFor: Self.systemTimeout)
+        let known = await system.addresses(of: name, waitingFor: Self.systemResolverTimeout)
         return known.isEmpty ? result : .found(known.sorted(), lifetime: Self.defaultTTL)
     }
 
@@ -76,7 +76,7 @@ package final class Resolver: NameLookup {
     }
 
     /// Finds the CNAME target of a fully qualified name, using DNS only.
-    package func alias(of name: String) async -> String? {
+    package func cnameTarget(of name: String) async -> String? {
         let result = await search("\(name).", for: "CNAME record") { name, settings in
             await self.query(name, .alias, of: settings)
         } taking: {
@@ -116,12 +116,12 @@ extension Resolver {
         let servers = settings.servers.joined(separator: ", ")
         var lifetimes: [Duration] = []
         var failure: String?
-        for candidate in settings.candidates(for: name) {
+        for candidate in settings.searchCandidates(for: name) {
             switch await ask(candidate, settings) {
             case .records(let records):
                 let found = values(records)
-                if !found.isEmpty { return .found(found, lifetime: records.lifetime) }
-                lifetimes.append(records.lifetime)
+                if !found.isEmpty { return .found(found, lifetime: records.ttl) }
+                lifetimes.append(records.ttl)
             case .none(let lifetime): lifetimes.append(lifetime)
             // Stop on a timeout, because the remaining search domains would time out too.
             case .timeout: return .failed(reason: "no answer from \(servers)")
@@ -137,7 +137,7 @@ extension Resolver {
     private func queryAddresses(_ name: String, of settings: NameServerSettings) async -> DNSReply {
         async let ipv4 = query(name, .ipv4, of: settings)
         async let ipv6 = query(name, .ipv6, of: settings)
-        return dualStackCache.join(await ipv4, await ipv6, for: name)
+        return dualStackCache.mergeReplies(await ipv4, await ipv6, for: name)
     }
 
     private func query(_ name: String, _ type: DNSRecordType, of settings: NameServerSettings) async -> DNSReply {
@@ -146,20 +146,20 @@ extension Resolver {
         if wasLong {
             let whole = await dnsClient.query(name, type, of: settings, forcesTCP: true)
             largeResponses.record(name, type, isLong: Self.isLargeResponse(whole))
-            if whole.isAnswer { return whole }
+            if whole.isUsableResponse { return whole }
         }
         let reply = await dnsClient.query(name, type, of: settings)
         if Self.isLargeResponse(reply), !wasLong {
             let whole = await dnsClient.query(name, type, of: settings, forcesTCP: true)
             largeResponses.record(name, type, isLong: Self.isLargeResponse(whole))
-            if whole.isAnswer { return truncatedResponses.merge(whole, of: name, type) }
+            if whole.isUsableResponse { return truncatedResponses.merge(whole, of: name, type) }
         }
         // Some networks block TCP to name servers; then the answer over UDP is used.
         return truncatedResponses.merge(reply, of: name, type)
     }
 
     private static func isLargeResponse(_ reply: DNSReply) -> Bool {
-        reply == .truncated || reply.records.map { $0.isTruncated || $0.recordCount >= tcpRetryThreshold } ?? false
+        reply == .truncated || reply.records.map { $0.isTruncated || $0.recordCount >= tcpRetryRecordCount } ?? false
     }
 }
 

@@ -9,10 +9,10 @@ final class SystemLookup: Sendable {
     /// The maximum number of names looked up at a time; others wait.
     private static let threadLimit = 16
     /// How long a result can stand in for a later lookup that times out.
-    private static let retention = Duration.seconds(60)
+    private static let staleResultRetention = Duration.seconds(60)
 
     /// A blocking function that resolves a hostname to its addresses.
-    typealias Search = @Sendable (_ name: String) -> [ScopedAddress]
+    typealias BlockingResolve = @Sendable (_ name: String) -> [ScopedAddress]
 
     private struct State {
         /// The waiting callers, by the names that are being looked up or queued.
@@ -23,11 +23,11 @@ final class SystemLookup: Sendable {
         var cachedResults: [String: (addresses: [ScopedAddress], time: ContinuousClock.Instant)] = [:]
     }
 
-    private let search: Search
+    private let search: BlockingResolve
     private let state = Mutex(State())
 
     /// Creates a lookup that uses getaddrinfo(3), or another function.
-    init(search: @escaping Search = SystemLookup.search) {
+    init(search: @escaping BlockingResolve = SystemLookup.search) {
         self.search = search
     }
 
@@ -65,7 +65,7 @@ final class SystemLookup: Sendable {
         let (continuation, found) = state.withLock { state in
             (state.waiters[name]?.removeValue(forKey: waiter), state.cachedResults[name])
         }
-        let isFresh = found.map { $0.time.duration(to: .now) < Self.retention } ?? false
+        let isFresh = found.map { $0.time.duration(to: .now) < Self.staleResultRetention } ?? false
         continuation?.resume(returning: isFresh ? found?.addresses ?? [] : [])
     }
 
@@ -75,7 +75,9 @@ final class SystemLookup: Sendable {
         while let name = dequeueName() {
             let addresses = search(name)
             let waiters = state.withLock { state in
-                state.cachedResults = state.cachedResults.filter { $0.value.time.duration(to: .now) < Self.retention }
+                state.cachedResults = state.cachedResults.filter {
+                    $0.value.time.duration(to: .now) < Self.staleResultRetention
+                }
                 state.cachedResults[name] = addresses.isEmpty ? nil : (addresses, .now)
                 return state.waiters.removeValue(forKey: name) ?? [:]
             }

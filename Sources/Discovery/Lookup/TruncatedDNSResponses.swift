@@ -36,7 +36,7 @@ final class TruncatedDNSResponses: Sendable {
         let question = Question(name: name, type: type)
         guard reply == .truncated || reply.records?.isTruncated == true else {
             // A complete response supersedes the merged records. A failed query leaves them cached.
-            if reply.isAnswer { entries.withLock { $0[question] = nil } }
+            if reply.isUsableResponse { entries.withLock { $0[question] = nil } }
             return reply
         }
         var records = reply.records ?? DNSRecords()

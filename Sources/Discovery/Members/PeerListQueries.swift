@@ -40,7 +40,7 @@ package struct PeerListQueries: Sendable {
 extension CachedList {
     /// The cached entries and their current age, or nil if there are none.
     func aged(at now: ContinuousClock.Instant) -> AgedList<Value>? {
-        guard let confirmedAt, !values.isEmpty else { return nil }
-        return AgedList(values: values, age: now - confirmedAt)
+        guard let lastSuccessTime, !values.isEmpty else { return nil }
+        return AgedList(values: values, age: now - lastSuccessTime)
     }
 }

@@ -41,21 +41,21 @@ extension Discovery.StateMachine {
 
 extension DiscoveredLists {
     func areNeeded(by pool: String) -> Bool {
-        !(hosts.keys(of: pool).isEmpty && services.keys(of: pool).isEmpty && files.keys(of: pool).isEmpty
+        !(hostAddresses.keys(of: pool).isEmpty && srvRecords.keys(of: pool).isEmpty && fileLists.keys(of: pool).isEmpty
             && urlLists.keys(of: pool).isEmpty)
     }
 
     /// Whether the pool uses lists and the last lookup of each succeeded.
     func lookupsSucceeded(for pool: String) -> Bool {
-        areNeeded(by: pool) && hosts.lookupsSucceeded(for: pool) && services.lookupsSucceeded(for: pool)
-            && files.lookupsSucceeded(for: pool) && urlLists.lookupsSucceeded(for: pool)
+        areNeeded(by: pool) && hostAddresses.lookupsSucceeded(for: pool) && srvRecords.lookupsSucceeded(for: pool)
+            && fileLists.lookupsSucceeded(for: pool) && urlLists.lookupsSucceeded(for: pool)
     }
 }
 
 extension WatchedLists {
     fileprivate func lookupsSucceeded(for pool: String) -> Bool {
         keys(of: pool).allSatisfy { key in
-            guard let held = self[key]?.cached, held.hasResult else { return false }
+            guard let held = self[key]?.cached, held.hasCompletedLookup else { return false }
             return held.problem?.isEmptyResult ?? true
         }
     }

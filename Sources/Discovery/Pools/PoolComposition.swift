@@ -13,7 +13,7 @@ struct PoolComposition: Sendable {
     /// The endpoints whose address family must be probed.
     private(set) var endpointsToProbe: Set<Endpoint> = []
     /// Whether backends are missing because their hosts have not been looked up yet.
-    private(set) var isPartial = false
+    private(set) var hasUnresolvedHosts = false
     /// Backends that are left out, with the reasons.
     private(set) var omittedBackends: [String] = []
     /// The backends made from hosts with several addresses, to be reused the next time.
@@ -71,17 +71,17 @@ struct PoolComposition: Sendable {
     {
         switch source.kind {
         case .srvRecords(let name):
-            let records = lists.services[name.lowercased()]?.cached.values ?? []
+            let records = lists.srvRecords[name.lowercased()]?.cached.values ?? []
             return PoolEntry.entries(of: records, service: name, template: source.template)
         case .file(let path):
-            return (lists.files[path]?.cached.values ?? []).map { PoolEntry($0.backend(source.template)) }
+            return (lists.fileLists[path]?.cached.values ?? []).map { PoolEntry($0.makeBackend(source.template)) }
         case .supplied(let name):
-            return (lists.suppliedLists[name] ?? []).map { PoolEntry($0.backend(source.template)) }
+            return (lists.suppliedLists[name] ?? []).map { PoolEntry($0.makeBackend(source.template)) }
         case .url(let list):
             let values = lists.urlLists[RemoteListKey(pool: pool, name: list.name)]?.cached.values ?? []
             return values.map { value in
-                var entry = PoolEntry(value.backend(source.template))
-                entry.isRemote = true
+                var entry = PoolEntry(value.makeBackend(source.template))
+                entry.isFromURL = true
                 return entry
             }
         }
@@ -92,7 +92,7 @@ struct PoolComposition: Sendable {
         switch entry.backend.address {
         case .unix where rejectsUnixSockets:
             omittedBackends.append("\(entry.backend.name): the pool cannot use Unix sockets")
-        case .unix where entry.isRemote:
+        case .unix where entry.isFromURL:
             omittedBackends.append("\(entry.backend.name): Unix sockets are not allowed in a list fetched from a URL")
         case .ip, .unix:
             guard usedAddresses.insert(entry.address).inserted else { return }
@@ -108,10 +108,10 @@ struct PoolComposition: Sendable {
         var found = entry.knownAddresses
         if found.isEmpty {
             requiredHosts.insert(host)
-            let held = lists.hosts[host]?.cached
+            let held = lists.hostAddresses[host]?.cached
             // The backend is added once the lookup completes.
-            guard held?.hasResult == true || entry.isConfigured else {
-                isPartial = true
+            guard held?.hasCompletedLookup == true || entry.isConfigured else {
+                hasUnresolvedHosts = true
                 return
             }
             found = held?.values ?? []

@@ -10,7 +10,7 @@ struct PoolEntry: Sendable {
     /// Whether the entry is in the configuration, in which case it is kept even if its host is unresolved.
     var isConfigured = false
     /// Whether the entry came from a URL, in which case it must not name a local Unix socket.
-    var isRemote = false
+    var isFromURL = false
     /// The host's addresses, if the list included them.
     var knownAddresses: [ScopedAddress] = []
     /// The SRV name that produced the entry, if any.
@@ -35,7 +35,7 @@ extension PoolEntry {
         var entries: [(place: (String, Int, Int), entry: PoolEntry)] = []
         for (tier, priority) in tiers.enumerated() {
             let equals = records.filter { $0.priority == priority }
-            for (record, weight) in zip(equals, weights(of: equals.map(\.weight), unit: template.weight)) {
+            for (record, weight) in zip(equals, scaledSRVWeights(of: equals.map(\.weight), unit: template.weight)) {
                 var backend = template
                 backend.address = .host(record.target, port: record.port)
                 backend.name = backend.address.text
@@ -53,7 +53,7 @@ extension PoolEntry {
     /// Weights in proportion to those of SRV records: `unit` if all are equal, 256 at most.
     ///
     /// A record's weight of 0 beside others means a very small share (RFC 2782).
-    static func weights(of shares: [Int], unit: Int) -> [Int] {
+    static func scaledSRVWeights(of shares: [Int], unit: Int) -> [Int] {
         let limit = 256
         let highest = shares.max() ?? 0
         let divisor = shares.reduce(0, greatestCommonDivisor)

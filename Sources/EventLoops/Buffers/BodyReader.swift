@@ -36,7 +36,7 @@ package struct BodyReader {
     /// Whether another parser might end the body elsewhere.
     ///
     /// If so, the connection must not be reused.
-    package private(set) var isAmbiguous = false
+    package private(set) var hasAmbiguousFraming = false
     /// The framing error behind a `.failed` result.
     package private(set) var chunkError: ChunkedError?
 
@@ -63,10 +63,10 @@ package struct BodyReader {
     package var isComplete: Bool { if case .none = self.framing { true } else { false } }
 
     /// Whether the body ends when the sender closes its connection.
-    package var endsByClosing: Bool { if case .untilClose = self.framing { true } else { false } }
+    package var isCloseDelimited: Bool { if case .untilClose = self.framing { true } else { false } }
 
     /// The remaining bytes of `Content-Length`, or nil with other framing.
-    package var announcedLength: UInt64? { if case .length(let length) = self.framing { length } else { nil } }
+    package var remainingContentLength: UInt64? { if case .length(let length) = self.framing { length } else { nil } }
 
     /// Sets the rules for trailers; to be called before the body is read.
     package mutating func setTrailerRules(_ rules: TrailerRules) {
@@ -101,7 +101,7 @@ package struct BodyReader {
             guard count > 0, let slice = bytes.readSlice(length: count) else { return .needsMore }
             self.payloadBytes &+= UInt64(count)
             if encoding == .chunked {
-                emit(Self.sizeLine(UInt64(count)))
+                emit(Self.chunkSizeLine(UInt64(count)))
                 emit(slice)
                 emit(Self.lineEnd)
             } else {
@@ -117,7 +117,7 @@ package struct BodyReader {
                 emit: emit
             )
             self.framing = result == .complete ? .none : .chunked(decoder)
-            if decoder.usedLenientParsing { self.isAmbiguous = true }
+            if decoder.usedLenientParsing { self.hasAmbiguousFraming = true }
             return result
         }
     }
@@ -125,7 +125,8 @@ package struct BodyReader {
     /// Copies the rest of a body of known length, if it has arrived and is small: a faster way for small bodies.
     ///
     /// - Returns: Whether it was copied; then the body is complete.
-    package mutating func copyRest(_ bytes: inout ByteBuffer, into output: inout ByteBuffer, max: Int) -> Bool {
+    package mutating func copyRemainingBody(_ bytes: inout ByteBuffer, into output: inout ByteBuffer, max: Int) -> Bool
+    {
         guard case .length(let left) = self.framing, left <= UInt64(min(max, bytes.readableBytes)) else { return false }
         let count = Int(left)
         _ = bytes.withUnsafeReadableBytes { output.writeBytes(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
@@ -173,7 +174,7 @@ package struct BodyReader {
                 position += count
             case .nonCanonicalSizeLine(let count, let size):
                 emitRun(upTo: position)
-                if !plain { emit(Self.sizeLine(size)) }
+                if !plain { emit(Self.chunkSizeLine(size)) }
                 position += count
                 runStart = position
             case .repaired(let count, let line):
@@ -202,7 +203,7 @@ package struct BodyReader {
         }
     }
 
-    private static func sizeLine(_ size: UInt64) -> ByteBuffer {
+    private static func chunkSizeLine(_ size: UInt64) -> ByteBuffer {
         var line = ByteBuffer()
         line.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.maxLength) {
             ChunkSizeLine.write(size, into: $0)

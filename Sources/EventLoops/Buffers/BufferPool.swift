@@ -5,7 +5,7 @@ package struct BufferPool {
     /// The maximum number of spare buffers.
     ///
     /// More concurrent requests than this cause allocations.
-    package static var maxSpare: Int { 256 }
+    package static var maxSpareBuffers: Int { 256 }
     /// A buffer that grew beyond this many bytes is not kept.
     static var maxCapacity: Int { 16_384 }
     /// The capacity of a new buffer, enough for a typical browser's rewritten request head.
@@ -25,7 +25,7 @@ package struct BufferPool {
     }
 
     package mutating func recycle(_ buffer: consuming ByteBuffer) {
-        guard self.spare.count < Self.maxSpare, buffer.capacity <= Self.maxCapacity else { return }
+        guard self.spare.count < Self.maxSpareBuffers, buffer.capacity <= Self.maxCapacity else { return }
         self.spare.append(buffer)
     }
 }

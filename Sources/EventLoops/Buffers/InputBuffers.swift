@@ -15,16 +15,16 @@ final class InputBuffers {
     /// Up to this size, received bytes are copied to a small buffer, so that keeping them does not occupy a large one.
     private static let copyThreshold = 4_096
     /// The maximum number of retained large buffers that are tracked for reuse.
-    private static let maxSpare = 8
+    private static let maxSpareBuffers = 8
 
     private let allocator = ByteBufferAllocator()
     private var largeBuffer: ByteBuffer
     /// The storage of ``largeBuffer``, valid until that buffer is handed out.
-    private var largeMemory: UnsafeMutableRawPointer?
+    private var largeBufferStorage: UnsafeMutableRawPointer?
     /// Whether ``largeBuffer`` may be referenced elsewhere.
     ///
     /// Also true before the first read.
-    private var isLargeShared: Bool = true
+    private var isLargeBufferShared: Bool = true
     private var smallBuffer: ByteBuffer
     private var spareBuffers: [ByteBuffer] = []
 
@@ -44,15 +44,15 @@ final class InputBuffers {
 
     /// Reads from a socket once.
     func receive(from socket: CInt) -> ReadResult {
-        if self.isLargeShared { self.ensureUniqueLargeBuffer() }
-        let count = recv(socket, self.largeMemory, Self.size, CInt(MSG_DONTWAIT))
+        if self.isLargeBufferShared { self.ensureUniqueLargeBuffer() }
+        let count = recv(socket, self.largeBufferStorage, Self.size, CInt(MSG_DONTWAIT))
         guard count > 0 else { return count == 0 ? .end : .failure(errno) }
         guard count <= Self.copyThreshold else {
-            self.isLargeShared = true
+            self.isLargeBufferShared = true
             self.largeBuffer.moveWriterIndex(to: count)
             return .bytes(self.largeBuffer)
         }
-        let bytes = UnsafeRawBufferPointer(start: self.largeMemory, count: count)
+        let bytes = UnsafeRawBufferPointer(start: self.largeBufferStorage, count: count)
         if self.smallBuffer.modifyIfUniquelyOwned({ $0.moveWriterIndex(to: $0.setBytes(bytes, at: 0)) }) == nil {
             self.smallBuffer = self.allocator.buffer(capacity: Self.copyThreshold)
             self.smallBuffer.writeBytes(bytes)
@@ -62,16 +62,16 @@ final class InputBuffers {
 
     /// Ensures that the large buffer is uniquely owned.
     private func ensureUniqueLargeBuffer() {
-        if self.largeBuffer.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
-        self.largeMemory = self.largeBuffer.withVeryUnsafeMutableBytes(\.baseAddress)
-        self.isLargeShared = false
+        if self.largeBuffer.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLargeBuffer() }
+        self.largeBufferStorage = self.largeBuffer.withVeryUnsafeMutableBytes(\.baseAddress)
+        self.isLargeBufferShared = false
     }
 
     /// Replaces the large buffer while its contents are still referenced.
-    private func replaceLarge() {
+    private func replaceLargeBuffer() {
         // Stop tracking the oldest spare buffer, which is probably queued for a slow receiver and is freed once it is
         // sent.
-        if self.spareBuffers.count == Self.maxSpare { self.spareBuffers.removeFirst() }
+        if self.spareBuffers.count == Self.maxSpareBuffers { self.spareBuffers.removeFirst() }
         self.spareBuffers.append(self.largeBuffer)
         for index in self.spareBuffers.indices {
             let isFree: Void? = self.spareBuffers[index].modifyIfUniquelyOwned { $0.clear() }

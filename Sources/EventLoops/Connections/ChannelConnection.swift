@@ -35,13 +35,13 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     /// Releases NIOSSL's buffer memory while the connection is idle.
     ///
     /// Nil until the TLS handshake has completed.
-    private var tlsBuffers: TLSBufferReclaimer?
-    private var hasUnflushed = false
+    private var tlsBufferReclaimer: TLSBufferReclaimer?
+    private var hasUnflushedWrites = false
     fileprivate(set) var failure: (any Error)?
     private var isClosed = false
 
     /// The nesting depth of calls into the channel pipeline, used to detect reentrant events.
-    private var callDepth = 0
+    private var pipelineCallDepth = 0
     /// Events deferred during reentrant calls.
     private var pendingEvents: [Event] = []
 
@@ -54,10 +54,10 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     // MARK: Delegate events
 
     /// Whether the delegate may be called now: no handler call is in progress and no event is pending.
-    private var canDeliver: Bool { self.callDepth == 0 && self.pendingEvents.isEmpty }
+    private var canNotifyDelegate: Bool { self.pipelineCallDepth == 0 && self.pendingEvents.isEmpty }
 
     private func notify(_ event: Event) {
-        if self.canDeliver { self.deliver(event) } else { self.notifyLater(event) }
+        if self.canNotifyDelegate { self.deliver(event) } else { self.notifyLater(event) }
     }
 
     private func notifyLater(_ event: Event) {
@@ -91,15 +91,15 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     /// Runs an operation on the channel pipeline, deferring any delegate events that it triggers reentrantly.
     private func withPipeline(_ body: (ChannelHandlerContext) -> Void) {
         guard let context = self.context else { return }
-        self.callDepth += 1
+        self.pipelineCallDepth += 1
         body(context)
-        self.callDepth -= 1
+        self.pipelineCallDepth -= 1
     }
 
     // MARK: Connection operations
 
     override func send(_ bytes: ByteBuffer) {
-        guard self.tlsWrites != nil, !self.hasUnflushed, 1...TLSWriteQueue.maxSize ~= bytes.readableBytes else {
+        guard self.tlsWrites != nil, !self.hasUnflushedWrites, 1...TLSWriteQueue.maxSize ~= bytes.readableBytes else {
             super.send(bytes)
             return
         }
@@ -107,12 +107,12 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     }
 
     private func encrypt(_ chunk: ByteBuffer, in context: ChannelHandlerContext) {
-        self.tlsBuffers?.willEncrypt()
+        self.tlsBufferReclaimer?.willEncrypt()
         context.writeAndFlush(self.wrapOutboundOut(chunk), promise: nil)
     }
 
     override func enqueue(_ bytes: ByteBuffer) {
-        self.hasUnflushed = true
+        self.hasUnflushedWrites = true
         if self.tlsWrites != nil {
             self.tlsWrites?.append(bytes)
         } else {
@@ -121,8 +121,8 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     }
 
     override func flush() {
-        guard self.hasUnflushed else { return }
-        self.hasUnflushed = false
+        guard self.hasUnflushedWrites else { return }
+        self.hasUnflushedWrites = false
         self.withPipeline { context in
             guard self.tlsWrites != nil else {
                 context.flush()
@@ -132,7 +132,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         }
     }
 
-    override var needsFlush: Bool { self.hasUnflushed }
+    override var needsFlush: Bool { self.hasUnflushedWrites }
 
     /// The underlying socket; nil once the connection is over.
     private var socket: SocketConnection? { (self.context?.channel as? SocketChannel)?.connection }
@@ -141,11 +141,11 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     override var unacknowledgedBytes: Int { self.socket?.unacknowledgedBytes ?? 0 }
 
-    override var isUnreachable: Bool { self.socket?.isUnreachable ?? false }
+    override var isPeerUnresponsive: Bool { self.socket?.isPeerUnresponsive ?? false }
 
     override func read() { self.withPipeline { $0.read() } }
 
-    override var mayHaveMore: Bool { self.socket?.mayHaveMore ?? false }
+    override var mayHaveMoreInput: Bool { self.socket?.mayHaveMoreInput ?? false }
 
     override func endOutput() {
         self.flush()
@@ -192,13 +192,13 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.context = context
         // With automatic reads each read request would pass through the whole pipeline, which costs more than reading on request.
         try? context.channel.syncOptions?.setOption(.autoRead, value: false)
-        self.tls?.added(to: context.channel)
+        self.tls?.handlerAdded(to: context.channel)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
-        self.tlsBuffers = nil
-        self.tls?.removed()
+        self.tlsBufferReclaimer = nil
+        self.tls?.handlerRemoved()
         // A connection that breaks while it is being activated ends without `channelInactive`.
         self.notifyClosed()
     }
@@ -207,12 +207,12 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let bytes = self.unwrapInboundIn(data)
-        self.tlsBuffers?.decrypted(bytes)
-        if self.canDeliver { self.delegate?.received(bytes) } else { self.notifyLater(.received(bytes)) }
+        self.tlsBufferReclaimer?.didDecrypt(bytes)
+        if self.canNotifyDelegate { self.delegate?.received(bytes) } else { self.notifyLater(.received(bytes)) }
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
-        if self.canDeliver { self.delegate?.readEnded() } else { self.notifyLater(.readEnded) }
+        if self.canNotifyDelegate { self.delegate?.readEnded() } else { self.notifyLater(.readEnded) }
     }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
@@ -236,8 +236,8 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         // Nothing replies to a TLS 1.3 client's Finished. With Nagle's algorithm, its request would wait 40 ms for the
         // ACK.
         StreamSocket.delayAcknowledgements(of: channel.connection.socket, false)
-        self.tlsBuffers = self.tlsBuffers ?? TLSBufferReclaimer(of: channel.connection)
-        channel.tlsBuffers = self.tlsBuffers
+        self.tlsBufferReclaimer = self.tlsBufferReclaimer ?? TLSBufferReclaimer(of: channel.connection)
+        channel.tlsBufferReclaimer = self.tlsBufferReclaimer
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {

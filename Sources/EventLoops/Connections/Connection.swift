@@ -49,11 +49,11 @@ open class Connection: SocketSource {
     }
 
     /// The maximum number of file bytes copied per call.
-    private static let maxFileCopy = 65_536
+    private static let maxFileCopyBytes = 65_536
 
     /// Sends a prefix of a file's byte range, after all earlier writes.
     package func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
-        let count = min(part.count, Self.maxFileCopy)
+        let count = min(part.count, Self.maxFileCopyBytes)
         var bytes = ByteBufferAllocator().buffer(capacity: count)
         guard file.read(part.prefix(count), into: &bytes) else { return .failed }
         self.send(bytes)
@@ -74,14 +74,14 @@ open class Connection: SocketSource {
     /// Whether the peer's host has acknowledged nothing for a while.
     ///
     /// A live host acknowledges window probes even if its application does not read.
-    open var isUnreachable: Bool { false }
+    open var isPeerUnresponsive: Bool { false }
 
     /// Sets whether the TCP handshake's final ACK is delayed beyond this loop iteration, to be sent with the first
     /// data.
     ///
     /// Passing false sends a pending ACK. The peer sees the connection only once that ACK arrives, so a delegate that
     /// passes true in `connected()` must later pass false.
-    package func holdHandshake(_ isHeld: Bool) {}
+    package func setHandshakeACKDelayed(_ isHeld: Bool) {}
 
     // MARK: Reading
 
@@ -91,7 +91,7 @@ open class Connection: SocketSource {
     open func read() { preconditionFailure("abstract") }
 
     /// Whether there may be more received bytes to deliver; false when all that had arrived was delivered.
-    open var mayHaveMore: Bool { preconditionFailure("abstract") }
+    open var mayHaveMoreInput: Bool { preconditionFailure("abstract") }
 
     // MARK: Closing
 
@@ -157,7 +157,7 @@ package protocol ConnectionDelegate: AnyObject {
     func inputEnded()
 
     /// The kernel has accepted some of the queued bytes.
-    func outputAdvanced()
+    func writeProgressed()
 
     /// The connection is writable again.
     func becameWritable()
@@ -170,7 +170,7 @@ package protocol ConnectionDelegate: AnyObject {
     /// Called only while no read is pending.
     ///
     /// Bytes that it sent earlier can still be read with ``Connection/read()``, after which the connection ends.
-    func outputBroke()
+    func outputFailed()
 
     /// The connection has ended; no further event follows.
     ///
@@ -183,8 +183,8 @@ extension ConnectionDelegate {
     package func tlsEstablished(_ agreed: String?) {}
     package func userEventTriggered(_ event: Any) {}
     package func readEnded() {}
-    package func outputAdvanced() {}
+    package func writeProgressed() {}
     package func becameWritable() {}
     package func outputEnded() {}
-    package func outputBroke() {}
+    package func outputFailed() {}
 }

@@ -21,19 +21,19 @@ final class SocketChannel: @unchecked Sendable {
     /// Releases NIOSSL's buffer memory while the connection is idle.
     ///
     /// Nil until a TLS handshake has completed.
-    var tlsBuffers: TLSBufferReclaimer?
+    var tlsBufferReclaimer: TLSBufferReclaimer?
 
     // The values of SwiftNIO's `autoRead` and `allowRemoteHalfClosure` channel options.
     var isAutoRead = true
     var allowsHalfClosure = false
 
-    private var hasDelivered = false
+    private var hasDeliveredBytes = false
     /// Whether the remaining input is being read, because the connection is broken.
     private var isDraining = false
 
     private(set) var isWritable = true
     private var isOutputClosing = false
-    private var outputPromise: EventLoopPromise<Void>?
+    private var outputClosePromise: EventLoopPromise<Void>?
     /// The number of bytes written so far.
     private var writtenByteCount: UInt64 = 0
     /// Write promises, each fulfilled once the kernel has accepted all bytes up to its offset.
@@ -131,7 +131,7 @@ final class SocketChannel: @unchecked Sendable {
             if self.writePromises == nil { self.writePromises = CircularBuffer(initialCapacity: 4) }
             self.writePromises?.append((self.writtenByteCount, promise))
         }
-        self.tlsBuffers?.encrypted(bytes)
+        self.tlsBufferReclaimer?.didEncrypt(bytes)
         self.connection.enqueue(bytes)
         self.updateWritability()
     }
@@ -164,7 +164,7 @@ final class SocketChannel: @unchecked Sendable {
             return
         }
         self.isOutputClosing = true
-        self.outputPromise = promise
+        self.outputClosePromise = promise
         self.connection.endOutput()
         self.completeWritePromises()
     }
@@ -179,7 +179,7 @@ final class SocketChannel: @unchecked Sendable {
         self.isOpen = false
         self.connection.close()
         for (_, promise) in self.writePromises.take() ?? [] { promise.fail(error) }
-        self.outputPromise.take()?.fail(error)
+        self.outputClosePromise.take()?.fail(error)
         promise?.succeed(())
         if self.isActive {
             self.isActive = false
@@ -201,21 +201,21 @@ extension SocketChannel: ConnectionDelegate {
     }
 
     func received(_ bytes: ByteBuffer) {
-        self.hasDelivered = true
-        self.tlsBuffers?.willDecrypt()
+        self.hasDeliveredBytes = true
+        self.tlsBufferReclaimer?.willDecrypt()
         self.pipeline.syncOperations.fireChannelRead(NIOAny(bytes))
     }
 
     func readEnded() {
-        if self.hasDelivered {
-            self.hasDelivered = false
+        if self.hasDeliveredBytes {
+            self.hasDeliveredBytes = false
             self.pipeline.syncOperations.fireChannelReadComplete()
         }
         self.readIfWanted()
     }
 
     func inputEnded() {
-        self.hasDelivered = false
+        self.hasDeliveredBytes = false
         self.pipeline.syncOperations.fireChannelReadComplete()
         if self.allowsHalfClosure {
             self.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
@@ -224,17 +224,17 @@ extension SocketChannel: ConnectionDelegate {
         }
     }
 
-    func outputAdvanced() { self.completeWritePromises() }
+    func writeProgressed() { self.completeWritePromises() }
 
     func becameWritable() { self.updateWritability() }
 
     func outputEnded() {
         self.completeWritePromises()
-        self.outputPromise.take()?.succeed(())
+        self.outputClosePromise.take()?.succeed(())
         self.pipeline.fireUserInboundEventTriggered(ChannelEvent.outputClosed)
     }
 
-    func outputBroke() {
+    func outputFailed() {
         // Drain the input, since handlers have no timeout while they are not reading.
         self.isDraining = true
         self.connection.read()
@@ -246,12 +246,12 @@ extension SocketChannel: ConnectionDelegate {
         if self.isOpen {
             if error == nil, !self.connection.isOutputBroken {
                 self.completeWritePromises()
-                self.outputPromise.take()?.succeed(())
+                self.outputClosePromise.take()?.succeed(())
             }
             self.close0(error: error ?? ChannelError.eof, mode: .all, promise: nil)
         }
         self.removeHandlers(pipeline: self.pipeline)
-        self.tlsBuffers.take()?.cancelIdleCheck()
+        self.tlsBufferReclaimer.take()?.cancelIdleCheck()
         self.closePromise.succeed(())
     }
 }

@@ -4,7 +4,7 @@ import NIOCore
 /// Socket reads, which happen on demand and in bounded batches so that other connections are not starved.
 extension SocketConnection {
     /// The maximum number of reads per event loop iteration, so that one fast connection does not delay others.
-    private static let readsPerIteration = 4
+    private static let maxReadsPerIteration = 4
 
     struct InputState {
         /// Whether data or EOF may be available to read.
@@ -35,7 +35,7 @@ extension SocketConnection {
     func readAvailable() {
         var reads = 0
         while self.input.isReadable, self.input.isReadPending, !self.input.isClosed, self.socket >= 0 {
-            guard reads < Self.readsPerIteration else {
+            guard reads < Self.maxReadsPerIteration else {
                 self.loop.resumeNextIteration(self)
                 return
             }
@@ -51,8 +51,8 @@ extension SocketConnection {
         case .bytes(let bytes):
             self.input.isReadPending = false
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
-            let isAll = bytes.readableBytes < InputBuffers.size && !self.input.mayReadShort
-            if isAll { self.input.isReadable = false }
+            let isSocketDrained = bytes.readableBytes < InputBuffers.size && !self.input.mayReadShort
+            if isSocketDrained { self.input.isReadable = false }
             if self.input.delaysAcknowledgement, !self.input.isEOFPending {
                 // Stop delaying ACKs, or a backend that writes head and body separately with Nagle's algorithm would
                 // stall for 40 ms.
@@ -60,7 +60,7 @@ extension SocketConnection {
                 StreamSocket.delayAcknowledgements(of: self.socket, false)
             }
             self.delegate?.received(bytes)
-            if isAll, self.input.isEOFPending { self.inputEnded() }
+            if isSocketDrained, self.input.isEOFPending { self.inputEnded() }
         case .end:
             self.input.isReadPending = false
             self.inputEnded()

@@ -12,19 +12,19 @@ extension SocketConnection {
         /// The range of this connection's pending write in the loop's ``WriteBatcher``.
         ///
         /// The output queue is empty while there is one.
-        var batched: WriteBatcher.BatchRange = 0..<0
+        var batchedWriteRange: WriteBatcher.BatchRange = 0..<0
         /// Whether the socket is registered for EPOLLOUT.
         var watchesWritability = false
         /// Whether the kernel's buffer was full at the last attempt to send.
-        var isFull = false
+        var isSendBufferFull = false
         var pendingClose = PendingClose.none
         /// Whether the socket's write side is closed.
         var isClosed = false
         /// Whether the TCP handshake's final ACK is still waiting for data, as after ``StreamSocket/connect(to:)``.
-        var owesAcknowledgement = false
+        var isHandshakeACKPending = false
         /// Whether the delegate asked to delay the TCP handshake's final ACK; see
         /// ``Connection/setHandshakeACKDelayed(_:)``.
-        var holdsHandshake = false
+        var isHandshakeACKDelayed = false
     }
 
     /// The kind of close to perform once all bytes are sent.
@@ -43,20 +43,20 @@ extension SocketConnection {
     func sendNow(_ bytes: ByteBuffer) {
         assert(self.loop.isOnThread)
         self.sendBatched()
-        guard self.acceptsWrites, self.output.queue.isEmpty, !self.output.isFull, !self.isConnecting else {
+        guard self.acceptsWrites, self.output.queue.isEmpty, !self.output.isSendBufferFull, !self.isConnecting else {
             self.enqueue(bytes)
             self.flush()
             return
         }
         guard bytes.readableBytes > 0 else { return }
-        self.output.owesAcknowledgement = false
+        self.output.isHandshakeACKPending = false
         bytes.withUnsafeReadableBytes { raw in
-            if let range = self.loop.writeBatcher.hold(raw.count, of: self, fill: { $0.copyMemory(from: raw) }) {
-                self.output.batched = range
+            if let range = self.loop.writeBatcher.addWrite(raw.count, of: self, fill: { $0.copyMemory(from: raw) }) {
+                self.output.batchedWriteRange = range
             } else if let sent = self.sendOnce(raw) {
                 var rest = bytes
                 rest.moveReaderIndex(forwardBy: sent)
-                self.queueRest(rest)
+                self.queueUnsentBytes(rest)
             }
         }
     }
@@ -64,13 +64,13 @@ extension SocketConnection {
     /// Sends this connection's batched write, if any.
     @inline(__always)
     func sendBatched() {
-        if !self.output.batched.isEmpty { self.sendFromBatch() }
+        if !self.output.batchedWriteRange.isEmpty { self.sendFromBatch() }
     }
 
     private func sendFromBatch() {
-        let raw = self.loop.writeBatcher.bytes(at: self.output.batched)
-        self.output.batched = 0..<0
-        if let sent = self.sendOnce(raw) { self.queueRest(ByteBuffer(bytes: raw[sent...])) }
+        let raw = self.loop.writeBatcher.bytes(at: self.output.batchedWriteRange)
+        self.output.batchedWriteRange = 0..<0
+        if let sent = self.sendOnce(raw) { self.queueUnsentBytes(ByteBuffer(bytes: raw[sent...])) }
     }
 
     /// Calls `send` once.
@@ -80,28 +80,28 @@ extension SocketConnection {
         let sent = Glibc.send(self.socket, raw.baseAddress, raw.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
         guard sent < raw.count else { return nil }
         guard sent >= 0 || errno == EAGAIN || errno == EINTR else {
-            self.outputBroke(errno, "send")
+            self.handleWriteError(errno, "send")
             return nil
         }
         return max(0, sent)
     }
 
-    private func queueRest(_ rest: ByteBuffer) {
+    private func queueUnsentBytes(_ rest: ByteBuffer) {
         self.output.queue.append(rest, isReceiverSlow: false)
         self.awaitWritability()
     }
 
     /// Moves the queued bytes to the write batch and returns whether it accepted them.
-    func batchQueued() -> Bool {
+    func moveQueueToBatch() -> Bool {
         guard self.output.pendingClose == .none,
-            let range = self.loop.writeBatcher.hold(
+            let range = self.loop.writeBatcher.addWrite(
                 self.output.queue.byteCount,
                 of: self,
                 fill: { self.output.queue.take(into: $0) }
             )
         else { return false }
-        self.output.batched = range
-        self.output.owesAcknowledgement = false
+        self.output.batchedWriteRange = range
+        self.output.isHandshakeACKPending = false
         return true
     }
 
@@ -111,7 +111,7 @@ extension SocketConnection {
         self.flush()
         self.sendBatched()
         guard self.acceptsWrites, !self.isConnecting else { return .full }
-        guard self.output.queue.isEmpty, !self.output.isFull else { return self.applyBackpressure() }
+        guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.applyBackpressure() }
         var offset = off_t(part.lowerBound)
         let sent = sendfile(self.socket, file.descriptor, &offset, part.count)
         guard sent < 0 else { return sent > 0 ? .sent(sent) : .failed }
@@ -120,7 +120,7 @@ extension SocketConnection {
         case EAGAIN: return self.applyBackpressure()
         case EIO, EINVAL, ENOMEM: return .failed
         case let code:
-            self.outputBroke(code, "sendfile")
+            self.handleWriteError(code, "sendfile")
             return .full
         }
     }
@@ -137,14 +137,14 @@ extension SocketConnection {
         // MSG_MORE lets the last bytes share a segment with the FIN, which follows immediately.
         let flags = self.output.pendingClose == .none ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
-            self.output.owesAcknowledgement = false
+            self.output.isHandshakeACKPending = false
             switch self.output.queue.send(to: self.socket, flags: flags) {
             case .all, .failure(EINTR): break
             case .partial, .failure(EAGAIN):
                 self.awaitWritability()
                 return
             case .failure(let code):
-                self.outputBroke(code, "send")
+                self.handleWriteError(code, "send")
                 return
             }
         }
@@ -154,7 +154,7 @@ extension SocketConnection {
     ///
     /// This is done on demand, since most connections never fill their send buffer.
     private func awaitWritability() {
-        self.output.isFull = true
+        self.output.isSendBufferFull = true
         self.checkHighWatermark()
         guard !self.output.watchesWritability else { return }
         self.output.watchesWritability = true
@@ -170,20 +170,20 @@ extension SocketConnection {
 
     /// Handles EPOLLOUT, which signals free space in the socket's send buffer.
     func socketBecameWritable() {
-        self.output.isFull = false
+        self.output.isSendBufferFull = false
         let before = self.output.queue.byteCount
         if before > 0 { self.sendQueued() }
         guard self.socket >= 0, !self.output.isClosed else { return }
-        if self.output.queue.byteCount < before { self.delegate?.outputAdvanced() }
+        if self.output.queue.byteCount < before { self.delegate?.writeProgressed() }
         if !self.isWritable, self.output.queue.byteCount <= Int(self.highWatermark / 2), self.socket >= 0 {
             self.isWritable = true
             self.delegate?.becameWritable()
         }
-        self.endIfSent()
+        self.closeIfFlushed()
     }
 
     /// Ends the output or closes the connection, if that was requested and all written bytes were sent.
-    func endIfSent() {
+    func closeIfFlushed() {
         guard self.output.queue.isEmpty, !self.isConnecting, !self.output.isClosed, self.socket >= 0 else { return }
         switch self.output.pendingClose {
         case .none: break
@@ -204,7 +204,7 @@ extension SocketConnection {
     /// Bytes that it sent earlier are still delivered.
     ///
     /// `code` is EPIPE if the peer had finished sending. After any other error, the input counts as truncated.
-    func outputBroke(_ code: CInt, _ call: String) {
+    func handleWriteError(_ code: CInt, _ call: String) {
         guard !self.input.isClosed, self.output.pendingClose != .all else {
             self.fail(code, call)
             return
@@ -213,11 +213,11 @@ extension SocketConnection {
         self.output.isClosed = true
         self.isOutputBroken = true
         self.output.queue.removeAll()
-        self.output.batched = 0..<0
+        self.output.batchedWriteRange = 0..<0
         self.input.isReadable = true
         self.input.mayReadShort = true
         // The delegate must not wait for writability, which will never come.
-        self.notifyLater(self.isWritable ? .outputBreak : [.outputBreak, .writable])
+        self.notifyLater(self.isWritable ? .outputFailure : [.outputFailure, .writable])
         self.isWritable = true
     }
 }

@@ -33,7 +33,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     struct PendingEvents: OptionSet {
         let rawValue: UInt8
         static let outputEnd = PendingEvents(rawValue: 1)
-        static let outputBreak = PendingEvents(rawValue: 2)
+        static let outputFailure = PendingEvents(rawValue: 2)
         static let writable = PendingEvents(rawValue: 4)
     }
 
@@ -68,26 +68,26 @@ package final class SocketConnection: Connection, @unchecked Sendable {
             self.socket = try StreamSocket.connect(to: address)
         } catch {
             self.failure = error
-            self.loop.retainForIteration(self)
+            self.loop.retainUntilIterationEnds(self)
             return
         }
         if case .unixDomainSocket = address { self.input.mayReadShort = true }
         self.isConnecting = true
         self.input.delaysAcknowledgement = true
-        self.output.owesAcknowledgement = true
+        self.output.isHandshakeACKPending = true
         self.output.watchesWritability = true
-        self.watch()
+        self.registerWithLoop()
     }
 
     /// Begins to watch a client's connection for events.
-    package func open() { self.watch() }
+    package func open() { self.registerWithLoop() }
 
     /// Hands a new client connection to a SwiftNIO pipeline.
     ///
     /// `configure` adds the handlers. The connection is closed if it throws.
     package func serve(byHandlers configure: (any Channel) throws -> Void) { SocketChannel.serve(self, configure) }
 
-    private func watch() {
+    private func registerWithLoop() {
         if !self.loop.watchEdgeTriggered(of: self.socket, for: self, writable: self.output.watchesWritability) {
             self.fail(errno, "epoll_ctl")
         }
@@ -116,14 +116,14 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// The kernel would hold it for 200 ms, which delays a backend that speaks first. `mayWait` defers this to the end
     /// of the loop iteration, since the client's first bytes may still arrive.
     private func sendHandshakeACK(mayWait: Bool) {
-        guard self.output.owesAcknowledgement, !self.output.holdsHandshake, self.socket >= 0 else { return }
+        guard self.output.isHandshakeACKPending, !self.output.isHandshakeACKDelayed, self.socket >= 0 else { return }
         guard !mayWait else { return self.loop.resumeSoon(self) }
-        self.output.owesAcknowledgement = false
+        self.output.isHandshakeACKPending = false
         StreamSocket.delayAcknowledgements(of: self.socket, false)
     }
 
-    package override func holdHandshake(_ isHeld: Bool) {
-        self.output.holdsHandshake = isHeld
+    package override func setHandshakeACKDelayed(_ isHeld: Bool) {
+        self.output.isHandshakeACKDelayed = isHeld
         self.sendHandshakeACK(mayWait: false)
     }
 
@@ -146,7 +146,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     private func readSocketError() {
         self.hasError = false
         guard self.socket >= 0, let code = StreamSocket.takeError(self.socket) else { return }
-        self.outputBroke(code, "recv")
+        self.handleWriteError(code, "recv")
     }
 
     private func deliverPendingEvents() {
@@ -155,8 +155,8 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         if pendingEvents.contains(.outputEnd), self.socket >= 0 { self.delegate?.outputEnded() }
         if pendingEvents.contains(.writable), self.socket >= 0 { self.delegate?.becameWritable() }
         // If a read is pending, it reports the write failure, so the delegate needs no separate event.
-        if pendingEvents.contains(.outputBreak), self.socket >= 0, !self.input.isReadPending {
-            self.delegate?.outputBroke()
+        if pendingEvents.contains(.outputFailure), self.socket >= 0, !self.input.isReadPending {
+            self.delegate?.outputFailed()
         }
     }
 
@@ -185,7 +185,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         if self.input.isReadable, !self.input.isDelivering { self.loop.resumeSoon(self) }
     }
 
-    package override var mayHaveMore: Bool { self.input.isReadable }
+    package override var mayHaveMoreInput: Bool { self.input.isReadable }
 
     package override func send(_ bytes: ByteBuffer) { self.sendNow(bytes) }
 
@@ -195,16 +195,18 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         assert(self.loop.isOnThread)
         self.sendBatched()
         guard self.acceptsWrites else { return }
-        self.output.queue.append(bytes, isReceiverSlow: self.output.isFull)
-        if self.output.isFull { self.checkHighWatermark() }
+        self.output.queue.append(bytes, isReceiverSlow: self.output.isSendBufferFull)
+        if self.output.isSendBufferFull { self.checkHighWatermark() }
     }
 
     package override func flush() {
         assert(self.loop.isOnThread)
-        if self.needsFlush, !self.batchQueued() { self.sendQueued() }
+        if self.needsFlush, !self.moveQueueToBatch() { self.sendQueued() }
     }
 
-    package override var needsFlush: Bool { !self.output.queue.isEmpty && !self.output.isFull && !self.isConnecting }
+    package override var needsFlush: Bool {
+        !self.output.queue.isEmpty && !self.output.isSendBufferFull && !self.isConnecting
+    }
 
     package override var queuedBytes: Int {
         self.sendBatched()
@@ -215,7 +217,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.queuedBytes + (self.socket >= 0 ? StreamSocket.unacknowledgedBytes(self.socket) : 0)
     }
 
-    package override var isUnreachable: Bool { self.socket >= 0 && StreamSocket.isUnresponsive(self.socket) }
+    package override var isPeerUnresponsive: Bool { self.socket >= 0 && StreamSocket.isUnresponsive(self.socket) }
 
     // MARK: Closing
 
@@ -228,7 +230,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         }
         self.output.pendingClose = .output
         self.flush()
-        self.endIfSent()
+        self.closeIfFlushed()
     }
 
     package override func closeWhenSent() {
@@ -239,7 +241,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         }
         self.output.pendingClose = .all
         self.flush()
-        self.endIfSent()
+        self.closeIfFlushed()
     }
 
     /// Closes the connection because of an error.
@@ -256,7 +258,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.socket = -1
         self.output.queue.removeAll()
         // The delegate is notified at the end of this loop iteration, after the caller has returned.
-        self.loop.retainForIteration(self)
+        self.loop.retainUntilIterationEnds(self)
     }
 
     package override func reset() {

@@ -19,13 +19,15 @@ final class TLSBufferReclaimer {
         /// Whether the buffer may have resident pages.
         ///
         /// Even a new one may reuse dirty pages.
-        var hasPages = true
+        var mayHaveResidentPages = true
 
         /// Keeps a reference to the buffer if it may have pages to release, and returns whether it did.
         mutating func track(_ buffer: ByteBuffer) -> Bool {
-            guard buffer.writerIndex > (self.hasPages ? 0 : TLSBufferReclaimer.pageSize) else { return false }
+            guard buffer.writerIndex > (self.mayHaveResidentPages ? 0 : TLSBufferReclaimer.pageSize) else {
+                return false
+            }
             self.copy = buffer
-            self.hasPages = true
+            self.mayHaveResidentPages = true
             return true
         }
 
@@ -37,7 +39,7 @@ final class TLSBufferReclaimer {
                 let (address, size) = (Int(bitPattern: bytes.baseAddress), TLSBufferReclaimer.pageSize)
                 let (start, end) = ((address + kept + size - 1) / size * size, (address + bytes.count) / size * size)
                 if start < end { madvise(UnsafeMutableRawPointer(bitPattern: start), end - start, MADV_DONTNEED) }
-                self.hasPages = kept > size
+                self.mayHaveResidentPages = kept > size
             }
         }
     }
@@ -46,7 +48,7 @@ final class TLSBufferReclaimer {
     private var output = TrackedBuffer()
     private var input = TrackedBuffer()
     /// Whether a buffer was tracked since the last check.
-    private var wasUsed = false
+    private var wasUsedSinceLastCheck = false
     /// The timer of the next idle check, if any.
     private var timerID: UInt64?
 
@@ -57,19 +59,19 @@ final class TLSBufferReclaimer {
     func willEncrypt() { self.output.copy = nil }
 
     /// Called with the buffer that NIOSSL wrote to the socket.
-    func encrypted(_ buffer: ByteBuffer) { if self.output.track(buffer) { self.checkLater() } }
+    func didEncrypt(_ buffer: ByteBuffer) { if self.output.track(buffer) { self.checkLater() } }
 
     /// Called before NIOSSL decrypts.
     func willDecrypt() { self.input.copy = nil }
 
     /// Called with the buffer that NIOSSL decrypted.
-    func decrypted(_ buffer: ByteBuffer) { if self.input.track(buffer) { self.checkLater() } }
+    func didDecrypt(_ buffer: ByteBuffer) { if self.input.track(buffer) { self.checkLater() } }
 
     /// Cancels the pending idle check.
     func cancelIdleCheck() { if let timerID = self.timerID.take() { self.socket.loop.cancelTimer(timerID) } }
 
     private func checkLater() {
-        self.wasUsed = true
+        self.wasUsedSinceLastCheck = true
         if self.timerID == nil { self.scheduleCheck() }
     }
 
@@ -83,8 +85,8 @@ final class TLSBufferReclaimer {
     func releasePagesIfIdle() {
         self.cancelIdleCheck()
         // Queued writes still reference slices of NIOSSL's output buffer, so its pages cannot be released yet.
-        guard !self.wasUsed, self.socket.queuedBytes == 0 else {
-            self.wasUsed = false
+        guard !self.wasUsedSinceLastCheck, self.socket.queuedBytes == 0 else {
+            self.wasUsedSinceLastCheck = false
             return self.scheduleCheck()
         }
         self.output.releasePages(keeping: 0)

@@ -17,7 +17,7 @@ open class TLSConnectionState {
     }
 
     /// Called when the application handler after the NIOSSL handler is added to the pipeline.
-    package final func added(to channel: any Channel) {
+    package final func handlerAdded(to channel: any Channel) {
         self.context = try? channel.pipeline.syncOperations.context(handler: self.handler)
     }
 
@@ -26,12 +26,12 @@ open class TLSConnectionState {
         let (former, pipeline) = (self.handler, channel.pipeline.syncOperations)
         try pipeline.addHandler(handler, position: .before(former))
         self.handler = handler
-        self.added(to: channel)
+        self.handlerAdded(to: channel)
         pipeline.removeHandler(former, promise: nil)
     }
 
     /// Called when the application handler after the NIOSSL handler is removed from the pipeline.
-    package final func removed() {
+    package final func handlerRemoved() {
         self.context = nil
     }
 

@@ -10,7 +10,7 @@ final class WriteBatcher {
     /// The maximum size of a batched write.
     ///
     /// Copying more costs more than batching saves.
-    static let maxWrite: Int = 4_096
+    static let maxWriteSize: Int = 4_096
     /// The maximum total size of a batch in bytes.
     static let capacity: Int = 49_152
     /// Nanoseconds after which a batch is sent even if events remain.
@@ -24,18 +24,18 @@ final class WriteBatcher {
     /// The connections with a batched write, in write order.
     private var senders = DoubleBufferedList<SocketConnection>()
     /// The time from which ``maxDelay`` is measured: the end of the event that made the batch's first write.
-    private var heldSince: UInt64?
+    private var batchStartedAt: UInt64?
     /// Whether writes are being batched.
-    private var isOpen: Bool = false
+    private var isBatching: Bool = false
 
     deinit { self.memory.deallocate() }
 
     /// Starts batching writes.
-    func open() { self.isOpen = true }
+    func beginBatch() { self.isBatching = true }
 
     /// Sends the batch and stops batching.
-    func close() {
-        self.isOpen = false
+    func endBatch() {
+        self.isBatching = false
         self.sendAll()
     }
 
@@ -43,8 +43,10 @@ final class WriteBatcher {
     ///
     /// `fill` copies the `count` bytes.
     @inline(__always)
-    func hold(_ count: Int, of sender: SocketConnection, fill: (UnsafeMutableRawBufferPointer) -> Void) -> BatchRange? {
-        guard self.isOpen, count <= Self.maxWrite else { return nil }
+    func addWrite(_ count: Int, of sender: SocketConnection, fill: (UnsafeMutableRawBufferPointer) -> Void)
+        -> BatchRange?
+    {
+        guard self.isBatching, count <= Self.maxWriteSize else { return nil }
         if self.usedBytes + count > Self.capacity { self.sendAll() }
         let start = self.usedBytes
         self.usedBytes += count
@@ -64,7 +66,7 @@ final class WriteBatcher {
     func sendIfDue() {
         guard !self.senders.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds
-        guard let since = self.heldSince else { return self.heldSince = now }
+        guard let since = self.batchStartedAt else { return self.batchStartedAt = now }
         if now &- since >= Self.maxDelay { self.sendAll() }
     }
 
@@ -74,6 +76,6 @@ final class WriteBatcher {
         for sender in senders { sender.sendBatched() }
         self.senders.recycle(consume senders)
         self.usedBytes = 0
-        self.heldSince = nil
+        self.batchStartedAt = nil
     }
 }

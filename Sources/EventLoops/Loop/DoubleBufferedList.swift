@@ -5,21 +5,21 @@ struct DoubleBufferedList<Element> {
     /// The largest capacity that is kept for reuse.
     private static var maxRecycledCapacity: Int { 1_024 }
 
-    private var waiting: [Element] = []
+    private var pendingElements: [Element] = []
     /// An empty array with reserved capacity.
     private var spare: [Element] = []
 
-    var isEmpty: Bool { self.waiting.isEmpty }
+    var isEmpty: Bool { self.pendingElements.isEmpty }
 
-    mutating func append(_ element: Element) { self.waiting.append(element) }
+    mutating func append(_ element: Element) { self.pendingElements.append(element) }
 
     /// Removes and returns all elements in order.
     ///
     /// The array should be recycled afterwards.
     mutating func take() -> [Element] {
-        guard !self.waiting.isEmpty else { return [] }
-        let taken = self.waiting
-        self.waiting = self.spare
+        guard !self.pendingElements.isEmpty else { return [] }
+        let taken = self.pendingElements
+        self.pendingElements = self.spare
         self.spare = []
         return taken
     }

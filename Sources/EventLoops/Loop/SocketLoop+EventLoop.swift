@@ -38,7 +38,7 @@ extension SocketLoop: EventLoop {
 
     /// Stops the thread once its pending tasks have run.
     package func shutdownGracefully(queue: DispatchQueue, _ callback: @escaping @Sendable ((any Error)?) -> Void) {
-        self.finish()
+        self.initiateShutdown()
         self.threadPool.shutdownGracefully(queue: queue, callback)
     }
 

@@ -58,7 +58,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// All input that arrived by this time has been read, so earlier timeouts cannot be caused by loop lag.
     private var drainedUntil = NIODeadline.uptimeNanoseconds(0)
     /// The number of consecutive polls that filled the event array, and when the first began.
-    private var fullPolls = (count: 0, since: NIODeadline.uptimeNanoseconds(0))
+    private var saturatedPolls = (count: 0, since: NIODeadline.uptimeNanoseconds(0))
     /// The number of events in the current iteration.
     package private(set) var eventCount = 0
     /// Called after an iteration has read all ready sockets.
@@ -160,7 +160,7 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     /// Retains a closed source until the iteration ends, since pending events may refer to it, and then notifies it.
-    package func retainForIteration(_ source: SocketSource) {
+    package func retainUntilIterationEnds(_ source: SocketSource) {
         assert(self.isOnThread)
         self.closedSources.append(source)
     }
@@ -245,7 +245,7 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     /// Ends the thread after it has run all tasks added so far.
-    package func finish() { self.perform { self.isShuttingDown = true } }
+    package func initiateShutdown() { self.perform { self.isShuttingDown = true } }
 
     // MARK: The thread
 
@@ -291,11 +291,14 @@ package final class SocketLoop: @unchecked Sendable {
         guard count > 0 || !unfinishedSources.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds
         self.isHandlingEvents = true
-        self.writeBatcher.open()
+        self.writeBatcher.beginBatch()
         for index in 0..<max(0, count) {
             let event = self.events[index]
             if event.data != Self.wakeupToken {
-                self.sourceTable.source(named: event.data)?.becameReady(SocketEvents(rawValue: event.events), now: now)
+                self.sourceTable.source(forToken: event.data)?.becameReady(
+                    SocketEvents(rawValue: event.events),
+                    now: now
+                )
                 self.writeBatcher.sendIfDue()
             } else {
                 var wakeups: UInt64 = 0
@@ -305,7 +308,7 @@ package final class SocketLoop: @unchecked Sendable {
         self.resume(unfinishedSources, now: now)
         self.isHandlingEvents = false
         self.resumeDeferred(now: now)
-        self.writeBatcher.close()
+        self.writeBatcher.endBatch()
         self.iterationEnded()
     }
 
@@ -333,13 +336,15 @@ package final class SocketLoop: @unchecked Sendable {
     /// `count` is negative after a signal such as SIGCONT. Input that arrived during the stop is then still unread.
     private func updateDrainedTime(_ count: Int, since start: NIODeadline) {
         guard count >= 0 else { return }
-        guard count == Self.maxEvents || self.fullPolls.count > 0 else { return self.drainedUntil = start }
-        if self.fullPolls.count == 0 { self.fullPolls.since = start }
-        self.fullPolls.count += 1
+        guard count == Self.maxEvents || self.saturatedPolls.count > 0 else { return self.drainedUntil = start }
+        if self.saturatedPolls.count == 0 { self.saturatedPolls.since = start }
+        self.saturatedPolls.count += 1
         // Epoll rotates through ready sockets, so timers fire late but are not starved under saturation.
-        guard count < Self.maxEvents || self.fullPolls.count * Self.maxEvents > self.sourceTable.size else { return }
-        self.drainedUntil = count < Self.maxEvents ? start : self.fullPolls.since
-        self.fullPolls.count = 0
+        guard count < Self.maxEvents || self.saturatedPolls.count * Self.maxEvents > self.sourceTable.size else {
+            return
+        }
+        self.drainedUntil = count < Self.maxEvents ? start : self.saturatedPolls.since
+        self.saturatedPolls.count = 0
     }
 
     /// The maximum rounds of tasks per iteration, so that tasks that keep adding tasks cannot starve sockets.

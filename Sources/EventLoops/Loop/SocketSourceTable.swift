@@ -28,7 +28,7 @@ struct SocketSourceTable {
     }
 
     /// Returns the socket source for an epoll event's token, or nil if the token is stale.
-    func source(named name: UInt64) -> SocketSource? {
+    func source(forToken name: UInt64) -> SocketSource? {
         let index = Int(name & 0xFFFF_FFFF)
         guard self.slots.indices.contains(index), UInt64(self.slots[index].generation) == name >> 32 else {
             return nil

@@ -7,7 +7,7 @@ extension ListeningSocket {
     /// The kernel drops packets that begin a connection (SYN without ACK). Their clients repeat them after a second, and are then
     /// refused, or accepted by another socket that uses the port by then. The file of a Unix socket is removed.
     package func blockNewConnections() {
-        self.removeFile()
+        self.unlinkSocketFile()
         /// The offset of the flags in a TCP header.
         let flags: UInt32 = 13
         let (syn, ack): (UInt32, UInt32) = (0x02, 0x10)

@@ -32,19 +32,19 @@ package struct ListeningSocket: Sendable {
     package static func adopt(_ socket: InheritedSocket) throws -> ListeningSocket {
         let name = "socket \(socket.name)"
         let descriptor = fcntl(socket.descriptor, F_DUPFD_CLOEXEC, 0)
-        guard descriptor >= 0 else { throw Failure(address: name, call: "fcntl", errno: Glibc.errno) }
+        guard descriptor >= 0 else { throw Failure(address: name, systemCall: "fcntl", errno: Glibc.errno) }
         // The path of a Unix socket is not needed, since it tells nothing about the clients.
         let path = try? SocketAddress(unixDomainSocketPath: "")
         guard let address = Self.boundAddress(of: descriptor) ?? path else {
             Glibc.close(descriptor)
-            throw Failure(address: name, call: "getsockname", errno: EINVAL)
+            throw Failure(address: name, systemCall: "getsockname", errno: EINVAL)
         }
-        Self.prepareConnections(of: descriptor)
+        Self.setInheritedOptions(of: descriptor)
         return ListeningSocket(descriptor: descriptor, localAddress: address, unlinkPath: nil, isInherited: true)
     }
 
     /// Sets TCP_NODELAY and SO_KEEPALIVE, which accepted connections inherit.
-    private static func prepareConnections(of fd: CInt) {
+    private static func setInheritedOptions(of fd: CInt) {
         StreamSocket.enableNoDelay(fd)
         StreamSocket.enableKeepAlive(fd)
     }
@@ -55,21 +55,21 @@ package struct ListeningSocket: Sendable {
     /// Why a listener could not be opened.
     package struct Failure: Error, CustomStringConvertible {
         package let address: String
-        package let call: String
+        package let systemCall: String
         package let errno: CInt
         /// The listener's name, if the socket belongs to one.
         package var listener: String?
 
-        package init(address: String, call: String, errno: CInt) {
+        package init(address: String, systemCall: String, errno: CInt) {
             self.address = address
-            self.call = call
+            self.systemCall = systemCall
             self.errno = errno
         }
 
         /// For the log: the listener's key, the address, the call and the system's error message.
         package var description: String {
             (self.listener.map { "listeners.\($0): " } ?? "")
-                + "cannot listen on \(self.address): \(self.call): \(String(cString: strerror(self.errno)))"
+                + "cannot listen on \(self.address): \(self.systemCall): \(String(cString: strerror(self.errno)))"
         }
     }
 
@@ -89,22 +89,22 @@ package struct ListeningSocket: Sendable {
             address = try SocketAddress(ipAddress: host, port: port)
         case .unix(let path):
             guard let unixAddress = try? SocketAddress(unixDomainSocketPath: path) else {
-                throw Failure(address: text, call: "bind", errno: ENAMETOOLONG)
+                throw Failure(address: text, systemCall: "bind", errno: ENAMETOOLONG)
             }
             address = unixAddress
             unlinkPath = path
             Self.removeStaleSocket(path: path, address: address)
         case .host(let name, _):
-            throw Failure(address: name, call: "a listener takes literal addresses only", errno: EINVAL)
+            throw Failure(address: name, systemCall: "a listener takes literal addresses only", errno: EINVAL)
         }
         let domain = address.protocol.rawValue
         let fd = Glibc.socket(CInt(domain), CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
-        guard fd >= 0 else { throw Failure(address: text, call: "socket", errno: Glibc.errno) }
+        guard fd >= 0 else { throw Failure(address: text, systemCall: "socket", errno: Glibc.errno) }
         func check(_ result: CInt, _ call: String) throws {
             guard result != 0 else { return }
             let error = Glibc.errno
             Glibc.close(fd)
-            throw Failure(address: text, call: call, errno: error)
+            throw Failure(address: text, systemCall: call, errno: error)
         }
         var (one, zero): (CInt, CInt) = (1, 0)
         let size = socklen_t(MemoryLayout<CInt>.size)
@@ -122,7 +122,7 @@ package struct ListeningSocket: Sendable {
         try check(Self.bind(fd, to: address, isFreeBound: &isFreeBound), "bind")
         try check(Glibc.listen(fd, Self.backlog), "listen")
         if isShared { setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &zero, size) }
-        Self.prepareConnections(of: fd)
+        Self.setInheritedOptions(of: fd)
         var socket = ListeningSocket(
             descriptor: fd,
             localAddress: Self.boundAddress(of: fd) ?? address,
@@ -151,11 +151,11 @@ package struct ListeningSocket: Sendable {
     /// Closes the descriptor and removes the file of a Unix socket.
     package func close() {
         Glibc.close(self.descriptor)
-        self.removeFile()
+        self.unlinkSocketFile()
     }
 
     /// Removes the file of a Unix socket.
-    func removeFile() {
+    func unlinkSocketFile() {
         if let path = self.unlinkPath { unlink(path) }
     }
 

@@ -136,5 +136,5 @@ package struct AcceptedSocket: Sendable {
 
 extension IOError {
     /// The errno values which mean that this process or the system has run out of a resource.
-    package static let exhaustionCodes = [EMFILE, ENFILE, ENOBUFS, ENOMEM, EADDRNOTAVAIL]
+    package static let resourceExhaustionCodes = [EMFILE, ENFILE, ENOBUFS, ENOMEM, EADDRNOTAVAIL]
 }

@@ -22,7 +22,7 @@ package final class TimerWheel {
     /// One bit for each slot, set if it is not empty, so that the next wake-up is found without visiting the slots.
     private var occupiedSlotBits: [UInt64]
     /// The last tick whose slot was processed.
-    private var processedTick: UInt64
+    private var lastProcessedTick: UInt64
     /// The tick of the scheduled wake-up; `UInt64.max` when there is none.
     private var wakeTick: UInt64 = .max
     private var wakeUp: Scheduled<Void>?
@@ -33,7 +33,7 @@ package final class TimerWheel {
         self.clock = clock
         self.slots = Array(repeating: TimedObjectList(), count: Int(Self.slotCount))
         self.occupiedSlotBits = Array(repeating: 0, count: Int(Self.slotCount / 64))
-        self.processedTick = (now ?? clock.now) / Self.tickNanoseconds
+        self.lastProcessedTick = (now ?? clock.now) / Self.tickNanoseconds
     }
 
     /// Sets an object's only deadline, in place of the one it had.
@@ -42,14 +42,14 @@ package final class TimerWheel {
     ///   - object: The object; it must be removed from the wheel before it is released.
     ///   - now: Nanoseconds of the monotonic clock.
     ///   - nanoseconds: How far away the deadline is; it fires at most two ticks later, never earlier.
-    package func set(_ object: TimedObject, now: UInt64, after nanoseconds: UInt64) {
+    package func setDeadline(_ object: TimedObject, now: UInt64, after nanoseconds: UInt64) {
         let tick = (now &+ nanoseconds) / Self.tickNanoseconds &+ 1
         object.deadlineTick = tick
-        if object.linkedTick > tick { self.bringForward(object) }
+        if object.linkedTick > tick { self.moveToEarlierSlot(object) }
     }
 
     /// Moves an object to the slot of its new deadline, which is earlier than that of its present slot.
-    func bringForward(_ object: TimedObject) {
+    func moveToEarlierSlot(_ object: TimedObject) {
         self.unlink(object)
         self.link(object)
         if object.linkedTick < self.wakeTick { self.scheduleWakeUp(at: object.linkedTick) }
@@ -58,7 +58,7 @@ package final class TimerWheel {
     /// Cancels an object's deadline.
     ///
     /// The object is unlinked lazily, when the wheel reaches its slot.
-    package func clear(_ object: TimedObject) {
+    package func clearDeadline(_ object: TimedObject) {
         object.deadlineTick = .max
     }
 
@@ -78,13 +78,13 @@ package final class TimerWheel {
     /// Processes all slots up to `now`: calls objects whose deadline has passed, and moves the others to later slots.
     func advance(now: UInt64) {
         let nowTick = now / Self.tickNanoseconds
-        guard nowTick > self.processedTick else { return }
+        guard nowTick > self.lastProcessedTick else { return }
         // After a long stall, visit each slot once rather than once per tick.
-        var tick = max(self.processedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
+        var tick = max(self.lastProcessedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
         while tick <= nowTick {
             // Deadlines set by callbacks go into later slots, at most one revolution ahead, so this pass never mixes
             // them with deadlines of another revolution.
-            self.processedTick = tick
+            self.lastProcessedTick = tick
             let slot = Int(tick % Self.slotCount)
             if self.isOccupied(slot) { self.expire(slot: slot, nowTick: nowTick, now: now) }
             tick &+= 1
@@ -116,8 +116,8 @@ package final class TimerWheel {
     private var expiringSlot = -1
 
     private func link(_ object: TimedObject) {
-        let horizon = self.processedTick &+ Self.slotCount &- 1
-        let tick = max(min(object.deadlineTick, horizon), self.processedTick &+ 1)
+        let horizon = self.lastProcessedTick &+ Self.slotCount &- 1
+        let tick = max(min(object.deadlineTick, horizon), self.lastProcessedTick &+ 1)
         let slot = Int(tick % Self.slotCount)
         self.slots[slot].append(object, tick: tick)
         self.setOccupied(slot, true)
@@ -126,7 +126,7 @@ package final class TimerWheel {
     private func unlink(_ object: TimedObject) {
         guard object.linkedTick != .max else { return }
         let slot = Int(object.linkedTick % Self.slotCount)
-        if slot == self.expiringSlot, object.linkedTick <= self.processedTick {
+        if slot == self.expiringSlot, object.linkedTick <= self.lastProcessedTick {
             self.expiringObjects.remove(object)
         } else {
             self.slots[slot].remove(object)
@@ -167,8 +167,8 @@ package final class TimerWheel {
 
     /// The first tick after the last processed one whose slot is not empty.
     private func nextOccupiedTick() -> UInt64? {
-        var tick = self.processedTick &+ 1
-        let end = self.processedTick &+ Self.slotCount
+        var tick = self.lastProcessedTick &+ 1
+        let end = self.lastProcessedTick &+ Self.slotCount
         while tick <= end {
             let slot = Int(tick % Self.slotCount)
             let word = self.occupiedSlotBits[slot >> 6] >> UInt64(slot & 63)

@@ -1,15 +1,15 @@
 extension PayloadWriter {
     /// Appends an address and its port; the interface of a link-local address is left out, since it means nothing on other hosts.
     mutating func address(_ address: PeerAddress) {
-        byte(UInt8(address.bytes.count))
-        raw(address.bytes[...])
-        varint(UInt64(address.port))
+        writeByte(UInt8(address.bytes.count))
+        writeBytes(address.bytes[...])
+        writeVarint(UInt64(address.port))
     }
 
     /// Appends the number of addresses, followed by the addresses.
     mutating func addresses(_ addresses: [PeerAddress]) {
         let advertised = addresses.prefix(MemberRecord.maxAlternateAddresses)
-        byte(UInt8(advertised.count))
+        writeByte(UInt8(advertised.count))
         for item in advertised { address(item) }
     }
 }
@@ -17,7 +17,8 @@ extension PayloadWriter {
 extension PayloadReader {
     /// Reads an address and its port.
     mutating func address() -> PeerAddress? {
-        guard let size = byte(), let bytes = raw(Int(size)), let port = varint(max: UInt64(UInt16.max)) else {
+        guard let size = readByte(), let bytes = readBytes(Int(size)), let port = readVarint(max: UInt64(UInt16.max))
+        else {
             return nil
         }
         return PeerAddress(bytes: Array(bytes), port: UInt16(port))
@@ -25,7 +26,7 @@ extension PayloadReader {
 
     /// Reads a list of addresses; a newer release may send more than this one keeps.
     mutating func addresses() -> [PeerAddress]? {
-        guard let count = byte() else { return nil }
+        guard let count = readByte() else { return nil }
         var addresses: [PeerAddress] = []
         for _ in 0..<count {
             guard let next = address() else { return nil }

@@ -35,21 +35,21 @@ extension PayloadWriter {
     /// Appends a connectivity request.
     @discardableResult
     mutating func connectivityRequest(_ request: ConnectivityRequest) -> Bool {
-        let mark = begin(.pathRequest)
-        fixed64(request.survey)
-        varint(UInt64(request.names.count))
-        for name in request.names { fixed64(name) }
+        let mark = beginMessage(.pathRequest)
+        writeFixed64(request.survey)
+        writeVarint(UInt64(request.names.count))
+        for name in request.names { writeFixed64(name) }
         return end(mark)
     }
 
     @discardableResult
     mutating func connectivityResponse(_ response: ConnectivityResponse) -> Bool {
-        let mark = begin(.pathResponse)
-        byte(response.isFinished ? 1 : 0)
-        varint(UInt64(response.entries.count))
+        let mark = beginMessage(.pathResponse)
+        writeByte(response.isFinished ? 1 : 0)
+        writeVarint(UInt64(response.entries.count))
         for entry in response.entries {
-            fixed64(entry.name)
-            byte(Self.encodeReachability(entry.result.udp) | Self.encodeReachability(entry.result.tcp) << 2)
+            writeFixed64(entry.name)
+            writeByte(Self.encodeReachability(entry.result.udp) | Self.encodeReachability(entry.result.tcp) << 2)
         }
         return end(mark)
     }
@@ -61,22 +61,22 @@ extension PayloadWriter {
 extension PayloadReader {
     /// Reads a connectivity request.
     mutating func connectivityRequest() -> ConnectivityRequest? {
-        guard let survey = fixed64(), let count = count(ofAtLeast: 8) else { return nil }
+        guard let survey = readFixed64(), let count = readEntryCount(ofAtLeast: 8) else { return nil }
         var names: [UInt64] = []
         names.reserveCapacity(count)
         for _ in 0..<count {
-            guard let name = fixed64() else { return nil }
+            guard let name = readFixed64() else { return nil }
             names.append(name)
         }
         return ConnectivityRequest(survey: survey, names: names)
     }
 
     mutating func connectivityResponse() -> ConnectivityResponse? {
-        guard let flags = byte(), let count = count(ofAtLeast: 9) else { return nil }
+        guard let flags = readByte(), let count = readEntryCount(ofAtLeast: 9) else { return nil }
         var entries: [ConnectivityResponse.Entry] = []
         entries.reserveCapacity(count)
         for _ in 0..<count {
-            guard let name = fixed64(), let bits = byte() else { return nil }
+            guard let name = readFixed64(), let bits = readByte() else { return nil }
             let result = ConnectivityResult(
                 udp: Self.decodeReachability(bits),
                 tcp: Self.decodeReachability(bits &>> 2)

@@ -16,21 +16,21 @@ extension PayloadWriter {
     /// Appends the local node's load message and returns whether it fit.
     @discardableResult
     mutating func load(_ part: LoadMessage) -> Bool {
-        let mark = begin(.load)
-        byte((part.wantsRelay ? 1 : 0) | (part.protocolNumber - GossipProtocol.first) << 1)
-        varint(part.sequence)
-        varint(UInt64(part.report.inFlight))
-        varint(UInt64(part.report.connections))
-        varint(UInt64(part.report.accepted))
-        varint(UInt64(part.report.rates.count))
+        let mark = beginMessage(.load)
+        writeByte((part.wantsRelay ? 1 : 0) | (part.protocolNumber - GossipProtocol.first) << 1)
+        writeVarint(part.sequence)
+        writeVarint(UInt64(part.report.inFlight))
+        writeVarint(UInt64(part.report.connections))
+        writeVarint(UInt64(part.report.accepted))
+        writeVarint(UInt64(part.report.rates.count))
         for rate in part.report.rates {
-            fixed64(rate.key.rawValue)
-            varint(UInt64(rate.milliPerSecond))
+            writeFixed64(rate.key.rawValue)
+            writeVarint(UInt64(rate.milliPerSecond))
         }
-        varint(UInt64(part.report.counts.count))
+        writeVarint(UInt64(part.report.counts.count))
         for count in part.report.counts {
-            fixed64(count.key.rawValue)
-            varint(UInt64(count.inFlight))
+            writeFixed64(count.key.rawValue)
+            writeVarint(UInt64(count.inFlight))
         }
         let hasClients = !part.report.clientCounts.isEmpty
         healthReports(part.healthReports, isLast: part.report.bucketUses.isEmpty && !hasClients)
@@ -43,10 +43,10 @@ extension PayloadWriter {
     ///
     /// Older releases stop reading before this field.
     private mutating func clientCounts(_ counts: [LoadReport.ClientCount]) {
-        varint(UInt64(counts.count))
+        writeVarint(UInt64(counts.count))
         for count in counts {
-            fixed64(count.key.rawValue)
-            varint(count.encoded)
+            writeFixed64(count.key.rawValue)
+            writeVarint(count.encoded)
         }
     }
 
@@ -55,28 +55,28 @@ extension PayloadWriter {
     /// An empty trailing list is omitted.
     private mutating func bucketUses(_ uses: [LoadReport.BucketUse], isLast: Bool) {
         guard !uses.isEmpty || !isLast else { return }
-        varint(UInt64(uses.count))
+        writeVarint(UInt64(uses.count))
         for use in uses {
-            fixed64(use.key.rawValue)
-            varint(use.microseconds)
+            writeFixed64(use.key.rawValue)
+            writeVarint(use.microseconds)
         }
     }
 
     /// Appends the unchanged body of another member's load message and returns whether it fit.
     @discardableResult
     mutating func relayedLoad(origin: MemberIdentity, body: [UInt8]) -> Bool {
-        let mark = begin(.relayedLoad)
-        string(origin.name)
-        varint(origin.epoch)
-        raw(body[...])
+        let mark = beginMessage(.relayedLoad)
+        writeString(origin.name)
+        writeVarint(origin.epoch)
+        writeBytes(body[...])
         return end(mark)
     }
 
     /// Appends a member's health reports to a state transfer and returns whether they fit.
     mutating func healthReports(_ healthReports: [HealthReport], of owner: MemberIdentity) -> Bool {
-        let mark = begin(.healthReports)
-        string(owner.name)
-        varint(owner.epoch)
+        let mark = beginMessage(.healthReports)
+        writeString(owner.name)
+        writeVarint(owner.epoch)
         self.healthReports(healthReports, isLast: true)
         return end(mark)
     }
@@ -85,11 +85,11 @@ extension PayloadWriter {
     ///
     /// `isLast` is true if no other field follows.
     private mutating func healthReports(_ healthReports: [HealthReport], isLast: Bool) {
-        varint(UInt64(healthReports.count))
+        writeVarint(UInt64(healthReports.count))
         for healthReport in healthReports {
-            fixed64(healthReport.key.rawValue)
-            varint(UInt64(healthReport.streak) << 1 | (healthReport.isUp ? 1 : 0))
-            varint(UInt64(healthReport.ageMilliseconds))
+            writeFixed64(healthReport.key.rawValue)
+            writeVarint(UInt64(healthReport.streak) << 1 | (healthReport.isUp ? 1 : 0))
+            writeVarint(UInt64(healthReport.ageMilliseconds))
         }
         upTimes(healthReports, isLast: isLast)
     }
@@ -99,15 +99,16 @@ extension PayloadWriter {
     /// Older releases stop reading before this field and those after it.
     private mutating func upTimes(_ healthReports: [HealthReport], isLast: Bool) {
         guard !isLast || healthReports.contains(where: { $0.upForMilliseconds != nil }) else { return }
-        for healthReport in healthReports { varint(healthReport.encodedUpTime) }
+        for healthReport in healthReports { writeVarint(healthReport.encodedUpTime) }
     }
 }
 
 extension PayloadReader {
     /// Reads a load message's body.
     mutating func load() -> LoadMessage? {
-        guard let flags = byte(), let sequence = varint(), let inFlight = varint32(),
-            let connections = varint32(), let accepted = varint32(), let rateCount = count(ofAtLeast: 9)
+        guard let flags = readByte(), let sequence = readVarint(), let inFlight = readVarint32(),
+            let connections = readVarint32(), let accepted = readVarint32(),
+            let rateCount = readEntryCount(ofAtLeast: 9)
         else { return nil }
         let protocolNumber = GossipProtocol.first + flags >> 1
         var part = LoadMessage(protocolNumber: protocolNumber, sequence: sequence, wantsRelay: flags & 1 != 0)
@@ -116,22 +117,22 @@ extension PayloadReader {
         part.report.accepted = accepted
         part.report.rates.reserveCapacity(rateCount)
         for _ in 0..<rateCount {
-            guard let key = fixed64(), let rate = varint32() else { return nil }
+            guard let key = readFixed64(), let rate = readVarint32() else { return nil }
             part.report.rates.append(.init(key: PoolKey(rawValue: key), milliPerSecond: rate))
         }
-        guard let countCount = count(ofAtLeast: 9) else { return nil }
+        guard let countCount = readEntryCount(ofAtLeast: 9) else { return nil }
         part.report.counts.reserveCapacity(countCount)
         for _ in 0..<countCount {
-            guard let key = fixed64(), let inFlight = varint32() else { return nil }
+            guard let key = readFixed64(), let inFlight = readVarint32() else { return nil }
             part.report.counts.append(.init(key: BackendKey(rawValue: key), inFlight: inFlight))
         }
         guard let healthReports = healthReports() else { return nil }
         part.healthReports = healthReports
         guard remaining > 0 else { return part }
-        guard let useCount = count(ofAtLeast: 9) else { return nil }
+        guard let useCount = readEntryCount(ofAtLeast: 9) else { return nil }
         part.report.bucketUses.reserveCapacity(useCount)
         for _ in 0..<useCount {
-            guard let key = fixed64(), let time = varint() else { return nil }
+            guard let key = readFixed64(), let time = readVarint() else { return nil }
             part.report.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: time))
         }
         guard remaining > 0 else { return part }
@@ -141,11 +142,11 @@ extension PayloadReader {
     }
 
     private mutating func clientCounts() -> [LoadReport.ClientCount]? {
-        guard let total = count(ofAtLeast: 9) else { return nil }
+        guard let total = readEntryCount(ofAtLeast: 9) else { return nil }
         var counts: [LoadReport.ClientCount] = []
         counts.reserveCapacity(total)
         for _ in 0..<total {
-            guard let key = fixed64(), let encoded = varint() else { return nil }
+            guard let key = readFixed64(), let encoded = readVarint() else { return nil }
             counts.append(.init(key: ClientCountKey(rawValue: key), encoded: encoded))
         }
         return counts
@@ -153,7 +154,9 @@ extension PayloadReader {
 
     /// Reads the identity of the member that a message is about.
     mutating func identity() -> MemberIdentity? {
-        guard let name = string(), !name.isEmpty, let epoch = varint(max: PayloadFormat.maxMilliseconds) else {
+        guard let name = readString(), !name.isEmpty,
+            let epoch = readVarint(max: PayloadFormat.maxTimestampMilliseconds)
+        else {
             return nil
         }
         return MemberIdentity(name: name, epoch: epoch)
@@ -161,11 +164,12 @@ extension PayloadReader {
 
     /// Reads a list of health reports.
     mutating func healthReports() -> [HealthReport]? {
-        guard let total = count(ofAtLeast: 10) else { return nil }
+        guard let total = readEntryCount(ofAtLeast: 10) else { return nil }
         var healthReports: [HealthReport] = []
         healthReports.reserveCapacity(total)
         for _ in 0..<total {
-            guard let key = fixed64(), let verdict = varint(max: UInt64(UInt16.max) << 1 | 1), let age = varint32()
+            guard let key = readFixed64(), let verdict = readVarint(max: UInt64(UInt16.max) << 1 | 1),
+                let age = readVarint32()
             else { return nil }
             healthReports.append(
                 HealthReport(
@@ -183,7 +187,7 @@ extension PayloadReader {
     private mutating func upTimes(_ healthReports: inout [HealthReport]) -> Bool {
         guard remaining > 0 else { return true }
         for index in healthReports.indices {
-            guard let encoded = varint(max: UInt64(UInt32.max) + 1) else { return false }
+            guard let encoded = readVarint(max: UInt64(UInt32.max) + 1) else { return false }
             healthReports[index].upForMilliseconds = encoded == 0 ? nil : UInt32(truncatingIfNeeded: encoded - 1)
         }
         return true

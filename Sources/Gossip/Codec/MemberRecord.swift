@@ -37,22 +37,22 @@ extension PayloadWriter {
     /// Appends a member record and returns whether it fit.
     @discardableResult
     mutating func member(_ record: MemberRecord) -> Bool {
-        let mark = begin(.member)
-        byte(record.state.rawValue)
-        varint(record.identity.epoch)
-        varint(record.incarnation)
-        string(record.identity.name)
+        let mark = beginMessage(.member)
+        writeByte(record.state.rawValue)
+        writeVarint(record.identity.epoch)
+        writeVarint(record.incarnation)
+        writeString(record.identity.name)
         address(record.address)
-        fixed64(record.accuser)
-        varint(record.ageSeconds)
-        string(record.metadata.host)
-        varint(UInt64(record.metadata.instance))
-        string(record.metadata.zone)
-        string(record.metadata.version, max: PayloadFormat.maxVersion)
-        byte((record.metadata.isReady ? 1 : 0) | (record.metadata.isDraining ? 2 : 0))
+        writeFixed64(record.accuser)
+        writeVarint(record.ageSeconds)
+        writeString(record.metadata.host)
+        writeVarint(UInt64(record.metadata.instance))
+        writeString(record.metadata.zone)
+        writeString(record.metadata.version, max: PayloadFormat.maxVersionLength)
+        writeByte((record.metadata.isReady ? 1 : 0) | (record.metadata.isDraining ? 2 : 0))
         if let alternateAddresses = record.alternateAddresses {
             addresses(alternateAddresses)
-            if record.isTCPBlocked { byte(1) }
+            if record.isTCPBlocked { writeByte(1) }
         }
         return end(mark)
     }
@@ -61,10 +61,10 @@ extension PayloadWriter {
 extension PayloadReader {
     /// Reads the leading fields of a member record.
     mutating func memberHead() -> MemberRecordHead? {
-        guard let state = byte().flatMap(MemberState.init(rawValue:)),
-            let epoch = varint(max: PayloadFormat.maxMilliseconds),
-            let incarnation = varint(max: PayloadFormat.maxIncarnation),
-            let name = string(), !name.isEmpty,
+        guard let state = readByte().flatMap(MemberState.init(rawValue:)),
+            let epoch = readVarint(max: PayloadFormat.maxTimestampMilliseconds),
+            let incarnation = readVarint(max: PayloadFormat.maxIncarnation),
+            let name = readString(), !name.isEmpty,
             state == .alive || state == .left || incarnation <= PayloadFormat.maxAccusedIncarnation
         else { return nil }
         return MemberRecordHead(
@@ -77,9 +77,9 @@ extension PayloadReader {
     /// Reads the rest of a member record, ignoring fields added by newer releases.
     mutating func member(after head: MemberRecordHead) -> MemberRecord? {
         guard let primaryAddress = address(),
-            let accuser = fixed64(), let age = varint(max: UInt64(UInt32.max)),
-            let host = string(), let instance = varint(max: UInt64(UInt16.max)), let zone = string(),
-            let version = string(max: PayloadFormat.maxVersion), let flags = byte()
+            let accuser = readFixed64(), let age = readVarint(max: UInt64(UInt32.max)),
+            let host = readString(), let instance = readVarint(max: UInt64(UInt16.max)), let zone = readString(),
+            let version = readString(max: PayloadFormat.maxVersionLength), let flags = readByte()
         else { return nil }
         let metadata = MemberMetadata(
             host: host,
@@ -93,7 +93,7 @@ extension PayloadReader {
         let hasMoreFields = remaining > 0
         let alternateAddresses = hasMoreFields ? addresses() : nil
         guard !hasMoreFields || alternateAddresses != nil else { return nil }
-        let isTCPBlocked = byte().map { $0 & 1 != 0 } ?? false
+        let isTCPBlocked = readByte().map { $0 & 1 != 0 } ?? false
         return MemberRecord(
             identity: head.identity,
             incarnation: head.incarnation,

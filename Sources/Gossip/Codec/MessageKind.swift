@@ -62,11 +62,11 @@ enum PayloadFormat {
     /// The version, which is a payload's first byte.
     static let version: UInt8 = 1
     /// The maximum length in bytes of a node, host, zone, pool or backend name.
-    static let maxName = 255
+    static let maxNameLength = 255
     /// The maximum length in bytes of a version string.
-    static let maxVersion = 64
+    static let maxVersionLength = 64
     /// The latest accepted timestamp, in milliseconds since 1970 (about the year 6000).
-    static let maxMilliseconds: UInt64 = 1 << 47
+    static let maxTimestampMilliseconds: UInt64 = 1 << 47
     /// The highest incarnation number accepted in a suspect or dead message.
     ///
     /// Real values only count events since the process started.

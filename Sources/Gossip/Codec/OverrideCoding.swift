@@ -13,18 +13,18 @@ extension PayloadWriter {
     /// Members running the first release ignore the TTL and use the absolute expiry.
     @discardableResult
     mutating func backendOverride(_ backendOverride: BackendOverride, wall: UInt64? = nil) -> Bool {
-        let mark = begin(backendOverride.kind.messageKind)
-        let code = backendOverride.code
-        byte(code.tag << 2 | (code.number == nil ? 0 : 1) | (backendOverride.expiry == nil ? 0 : 2))
-        string(backendOverride.subject.pool)
-        string(backendOverride.subject.backend)
-        varint(backendOverride.time.milliseconds)
-        varint(UInt64(backendOverride.time.counter))
-        string(backendOverride.origin)
-        if let number = code.number { varint(UInt64(number)) }
+        let mark = beginMessage(backendOverride.kind.messageKind)
+        let code = backendOverride.wireValue
+        writeByte(code.tag << 2 | (code.number == nil ? 0 : 1) | (backendOverride.expiry == nil ? 0 : 2))
+        writeString(backendOverride.subject.pool)
+        writeString(backendOverride.subject.backend)
+        writeVarint(backendOverride.time.milliseconds)
+        writeVarint(UInt64(backendOverride.time.counter))
+        writeString(backendOverride.origin)
+        if let number = code.number { writeVarint(UInt64(number)) }
         if let expiry = backendOverride.expiry {
-            varint(expiry)
-            if let wall { varint(expiry > wall ? expiry - wall : 0) }
+            writeVarint(expiry)
+            if let wall { writeVarint(expiry > wall ? expiry - wall : 0) }
         }
         return end(mark)
     }
@@ -38,20 +38,20 @@ extension PayloadReader {
     ///   - wall: The local wall clock, to which the sender's TTL is added. Nil uses the sender's absolute expiry.
     /// - Returns: The override, or nil if the message is invalid.
     mutating func backendOverride(_ kind: BackendOverride.Kind, wall: UInt64? = nil) -> BackendOverride? {
-        guard let flags = byte(), let pool = string(), let backend = string(),
-            let milliseconds = varint(max: PayloadFormat.maxMilliseconds), let counter = varint32(),
-            let origin = string(), !origin.isEmpty
+        guard let flags = readByte(), let pool = readString(), let backend = readString(),
+            let milliseconds = readVarint(max: PayloadFormat.maxTimestampMilliseconds), let counter = readVarint32(),
+            let origin = readString(), !origin.isEmpty
         else { return nil }
         var code = BackendOverride.WireValue(tag: flags >> 2, number: nil)
         if flags & 1 != 0 {
-            guard let number = varint32() else { return nil }
+            guard let number = readVarint32() else { return nil }
             code.number = number
         }
         var expiry: UInt64?
         if flags & 2 != 0 {
-            guard let read = varint() else { return nil }
+            guard let read = readVarint() else { return nil }
             expiry = read
-            if let wall, let rest = varint() { expiry = wall.saturatingAdd(rest) }
+            if let wall, let rest = readVarint() { expiry = wall.saturatingAdd(rest) }
         }
         let time = HybridTime(milliseconds: milliseconds, counter: counter)
         return BackendOverride(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)

@@ -5,7 +5,7 @@ struct PayloadReader {
     private let bytes: [UInt8]
     private var position = 1
     /// The end offset of the current message.
-    private var end = 1
+    private var messageEnd = 1
     /// The start offset of the current message's body.
     private var start = 1
     /// Whether a message claims to be longer than the payload: nothing after it can be read.
@@ -18,38 +18,38 @@ struct PayloadReader {
     }
 
     /// The number of unread bytes in the current message.
-    var remaining: Int { end - position }
+    var remaining: Int { messageEnd - position }
     /// The current message's entire body, regardless of the read position.
-    var body: [UInt8] { Array(bytes[start..<end]) }
+    var body: [UInt8] { Array(bytes[start..<messageEnd]) }
 
     /// Skips to the next message and returns its raw kind, which may be unknown, or nil at the end.
-    mutating func next() -> UInt8? {
-        position = end
-        end = bytes.count
-        guard position < end else { return nil }
+    mutating func nextMessageKind() -> UInt8? {
+        position = messageEnd
+        messageEnd = bytes.count
+        guard position < messageEnd else { return nil }
         let kind = bytes[position]
         position += 1
-        guard let length = varint(), length <= UInt64(end - position) else {
+        guard let length = readVarint(), length <= UInt64(messageEnd - position) else {
             isTruncated = true
             position = bytes.count
             return nil
         }
-        end = position + Int(length)
+        messageEnd = position + Int(length)
         start = position
         return kind
     }
 
-    mutating func byte() -> UInt8? {
-        guard position < end else { return nil }
+    mutating func readByte() -> UInt8? {
+        guard position < messageEnd else { return nil }
         defer { position += 1 }
         return bytes[position]
     }
 
     /// Reads an unsigned LEB128 integer of at most 64 bits.
-    mutating func varint() -> UInt64? {
+    mutating func readVarint() -> UInt64? {
         var result: UInt64 = 0
         var shift: UInt64 = 0
-        while position < end {
+        while position < messageEnd {
             let byte = bytes[position]
             position += 1
             let bits = UInt64(byte & 0x7F)
@@ -63,40 +63,40 @@ struct PayloadReader {
     }
 
     /// Reads a varint no greater than `max`.
-    mutating func varint(max: UInt64) -> UInt64? {
-        guard let value = varint(), value <= max else { return nil }
+    mutating func readVarint(max: UInt64) -> UInt64? {
+        guard let value = readVarint(), value <= max else { return nil }
         return value
     }
 
     /// Reads a varint of at most 32 bits.
-    mutating func varint32() -> UInt32? {
-        varint(max: UInt64(UInt32.max)).map { UInt32(truncatingIfNeeded: $0) }
+    mutating func readVarint32() -> UInt32? {
+        readVarint(max: UInt64(UInt32.max)).map { UInt32(truncatingIfNeeded: $0) }
     }
 
     /// Reads an entry count, or returns nil if that many entries of at least `size` bytes cannot fit in the message.
-    mutating func count(ofAtLeast size: Int) -> Int? {
-        guard let value = varint(), value <= UInt64(remaining / max(1, size)) else { return nil }
+    mutating func readEntryCount(ofAtLeast size: Int) -> Int? {
+        guard let value = readVarint(), value <= UInt64(remaining / max(1, size)) else { return nil }
         return Int(value)
     }
 
     /// Reads a little-endian 64-bit integer.
-    mutating func fixed64() -> UInt64? {
-        guard end - position >= 8 else { return nil }
+    mutating func readFixed64() -> UInt64? {
+        guard messageEnd - position >= 8 else { return nil }
         let value = bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: position, as: UInt64.self) }
         position += 8
         return UInt64(littleEndian: value)
     }
 
     /// Reads a string, or returns nil if it exceeds `max` bytes, is truncated or is not UTF-8.
-    mutating func string(max: Int = PayloadFormat.maxName) -> String? {
-        guard let length = varint(), length <= UInt64(max), length <= UInt64(remaining) else { return nil }
+    mutating func readString(max: Int = PayloadFormat.maxNameLength) -> String? {
+        guard let length = readVarint(), length <= UInt64(max), length <= UInt64(remaining) else { return nil }
         let start = position
         position += Int(length)
         return String(validating: bytes[start..<position], as: UTF8.self)
     }
 
     /// Reads `count` raw bytes.
-    mutating func raw(_ count: Int) -> ArraySlice<UInt8>? {
+    mutating func readBytes(_ count: Int) -> ArraySlice<UInt8>? {
         guard count >= 0, count <= remaining else { return nil }
         defer { position += count }
         return bytes[position..<position + count]

@@ -16,7 +16,7 @@ struct PayloadWriter {
     var writableBytes: Int { limit - bytes.count }
 
     /// Begins a message and returns the offset to pass to ``end(_:)``.
-    mutating func begin(_ kind: MessageKind) -> Int {
+    mutating func beginMessage(_ kind: MessageKind) -> Int {
         let mark = bytes.count
         bytes.append(kind.rawValue)
         bytes.append(0)
@@ -29,7 +29,7 @@ struct PayloadWriter {
     @discardableResult
     mutating func end(_ mark: Int) -> Bool {
         let length = bytes.count - mark - 2
-        let extra = Self.size(of: UInt64(length)) - 1
+        let extra = Self.varintSize(of: UInt64(length)) - 1
         guard bytes.count + extra <= limit else {
             bytes.removeSubrange(mark...)
             return false
@@ -62,22 +62,22 @@ struct PayloadWriter {
     mutating func pad(to size: Int) {
         let missing = min(size, limit) - bytes.count
         guard missing >= 2 else { return }
-        let mark = begin(.padding)
+        let mark = beginMessage(.padding)
         let header = missing - 2 < 0x80 ? 2 : missing - 3 < 0x4000 ? 3 : 4
         bytes.append(contentsOf: repeatElement(0, count: max(0, missing - header)))
         end(mark)
     }
 
-    mutating func byte(_ value: UInt8) {
+    mutating func writeByte(_ value: UInt8) {
         bytes.append(value)
     }
 
-    mutating func raw(_ value: ArraySlice<UInt8>) {
+    mutating func writeBytes(_ value: ArraySlice<UInt8>) {
         bytes.append(contentsOf: value)
     }
 
     /// Appends an unsigned LEB128 integer.
-    mutating func varint(_ value: UInt64) {
+    mutating func writeVarint(_ value: UInt64) {
         var rest = value
         while rest >= 0x80 {
             bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
@@ -87,19 +87,19 @@ struct PayloadWriter {
     }
 
     /// Appends a little-endian 64-bit integer.
-    mutating func fixed64(_ value: UInt64) {
+    mutating func writeFixed64(_ value: UInt64) {
         withUnsafeBytes(of: value.littleEndian) { bytes.append(contentsOf: $0) }
     }
 
     /// Appends a length-prefixed UTF-8 string, truncated to `max` bytes at a character boundary.
-    mutating func string(_ value: String, max: Int = PayloadFormat.maxName) {
+    mutating func writeString(_ value: String, max: Int = PayloadFormat.maxNameLength) {
         let truncated = Self.truncate(value, to: max)
-        varint(UInt64(truncated.utf8.count))
+        writeVarint(UInt64(truncated.utf8.count))
         bytes.append(contentsOf: truncated.utf8)
     }
 
     /// The size in bytes of an integer's LEB128 encoding.
-    static func size(of value: UInt64) -> Int {
+    static func varintSize(of value: UInt64) -> Int {
         value < 0x80 ? 1 : (63 - value.leadingZeroBitCount) / 7 + 1
     }
 

@@ -19,15 +19,15 @@ package enum PeerQuery {
     package static func response(in payload: [UInt8]) -> [UInt8]? { body(.peerQueryResponse, in: payload) }
 
     private static func payload(_ kind: MessageKind, _ bytes: [UInt8], _ settings: GossipSettings) -> [UInt8]? {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
-        let mark = writer.begin(kind)
-        writer.raw(bytes[...])
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
+        let mark = writer.beginMessage(kind)
+        writer.writeBytes(bytes[...])
         return writer.end(mark) ? writer.bytes : nil
     }
 
     private static func body(_ kind: MessageKind, in payload: [UInt8]) -> [UInt8]? {
         var reader = PayloadReader(payload)
-        while let found = reader?.next() {
+        while let found = reader?.nextMessageKind() {
             if found == kind.rawValue { return reader?.body }
         }
         return nil

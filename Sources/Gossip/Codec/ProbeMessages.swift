@@ -7,7 +7,7 @@ struct Ping: Sendable, Equatable {
         var epoch: UInt64
 
         /// Matches any node at the address.
-        static let anyone = Target(nameHash: 0, epoch: 0)
+        static let anyNode = Target(nameHash: 0, epoch: 0)
     }
 
     /// The sequence number, echoed in the ack.
@@ -39,26 +39,26 @@ struct Digest: Sendable, Equatable {
 
 extension PayloadWriter {
     mutating func ping(_ ping: Ping) {
-        let mark = begin(.ping)
-        varint(ping.sequence)
-        byte(ping.wantsRecord ? 1 : 0)
+        let mark = beginMessage(.ping)
+        writeVarint(ping.sequence)
+        writeByte(ping.wantsRecord ? 1 : 0)
         target(ping.target)
         end(mark)
     }
 
     /// Appends a request for an indirect ping.
     mutating func pingRequest(_ request: PingRequest) {
-        let mark = begin(.pingRequest)
-        varint(request.sequence)
-        varint(request.waitMilliseconds)
+        let mark = beginMessage(.pingRequest)
+        writeVarint(request.sequence)
+        writeVarint(request.waitMilliseconds)
         target(request.target)
         end(mark)
     }
 
     /// Appends a response that contains only the request's sequence number.
-    mutating func response(_ kind: MessageKind, sequence: UInt64) {
-        let mark = begin(kind)
-        varint(sequence)
+    mutating func writeResponse(_ kind: MessageKind, sequence: UInt64) {
+        let mark = beginMessage(kind)
+        writeVarint(sequence)
         end(mark)
     }
 
@@ -66,54 +66,54 @@ extension PayloadWriter {
     ///
     /// If `isResponse` is set, the receiver does not reply.
     mutating func digest(_ digest: Digest, isResponse: Bool) {
-        let mark = begin(.digest)
-        byte(isResponse ? 1 : 0)
-        fixed64(digest.members)
-        fixed64(digest.overrides)
-        if let additions = digest.additions { fixed64(additions) }
+        let mark = beginMessage(.digest)
+        writeByte(isResponse ? 1 : 0)
+        writeFixed64(digest.members)
+        writeFixed64(digest.overrides)
+        if let additions = digest.additions { writeFixed64(additions) }
         end(mark)
     }
 
     /// Appends a TCP liveness probe, which contains only the target member.
-    mutating func streamPing(_ target: Ping.Target) {
-        let mark = begin(.streamPing)
+    mutating func writeTCPPing(_ target: Ping.Target) {
+        let mark = beginMessage(.streamPing)
         self.target(target)
         end(mark)
     }
 
     /// Appends the first message of a transfer: one byte of flags, and this member's protocol number.
-    mutating func transferHeader(_ kind: MessageKind, _ flags: UInt8) {
-        let mark = begin(kind)
-        byte(flags)
-        byte(GossipProtocol.current)
+    mutating func writeTransferHeader(_ kind: MessageKind, _ flags: UInt8) {
+        let mark = beginMessage(kind)
+        writeByte(flags)
+        writeByte(GossipProtocol.current)
         end(mark)
     }
 
     private mutating func target(_ target: Ping.Target) {
-        fixed64(target.nameHash)
-        varint(target.epoch)
+        writeFixed64(target.nameHash)
+        writeVarint(target.epoch)
     }
 }
 
 extension PayloadReader {
     mutating func ping() -> Ping? {
-        guard let sequence = varint(), let flags = byte(), let target = target() else { return nil }
+        guard let sequence = readVarint(), let flags = readByte(), let target = target() else { return nil }
         return Ping(sequence: sequence, target: target, wantsRecord: flags & 1 != 0)
     }
 
     /// Reads a request for an indirect ping.
     mutating func pingRequest() -> PingRequest? {
-        guard let sequence = varint(), let wait = varint(), let target = target() else { return nil }
+        guard let sequence = readVarint(), let wait = readVarint(), let target = target() else { return nil }
         return PingRequest(sequence: sequence, target: target, waitMilliseconds: wait)
     }
 
     mutating func digest() -> (digest: Digest, isAnswer: Bool)? {
-        guard let flags = byte(), let members = fixed64(), let overrides = fixed64() else { return nil }
-        return (Digest(members: members, overrides: overrides, additions: fixed64()), flags & 1 != 0)
+        guard let flags = readByte(), let members = readFixed64(), let overrides = readFixed64() else { return nil }
+        return (Digest(members: members, overrides: overrides, additions: readFixed64()), flags & 1 != 0)
     }
 
     mutating func target() -> Ping.Target? {
-        guard let hash = fixed64(), let epoch = varint() else { return nil }
+        guard let hash = readFixed64(), let epoch = readVarint() else { return nil }
         return Ping.Target(nameHash: hash, epoch: epoch)
     }
 }

@@ -44,20 +44,20 @@ struct ConnectivityCheck: Sendable {
     var paths: [Path]
     private let deadline: Duration
     /// When the check next sends probes, or nil once it has finished.
-    private(set) var dueAt: Duration?
+    private(set) var nextStepAt: Duration?
 
     /// Starts probing `members` for the survey with the given ID.
     init(for survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
         surveyIDs = [survey]
         paths = members.map { Path(peer: $0) }
         deadline = now + Self.timeout
-        dueAt = now
+        nextStepAt = now
     }
 
     /// The reachability results so far, as sent to the member that runs the survey.
     var response: ConnectivityResponse {
         ConnectivityResponse(
-            isFinished: dueAt == nil,
+            isFinished: nextStepAt == nil,
             entries: paths.map { .init(name: $0.peer.nameHash, result: $0.result) }
         )
     }
@@ -65,9 +65,9 @@ struct ConnectivityCheck: Sendable {
     /// Returns whether this check's results apply to the given survey.
     ///
     /// A running check adopts every new survey.
-    mutating func serves(_ survey: UInt64) -> Bool {
+    mutating func adoptSurvey(_ survey: UInt64) -> Bool {
         if surveyIDs.contains(survey) { return true }
-        guard dueAt != nil else { return false }
+        guard nextStepAt != nil else { return false }
         if surveyIDs.count < Self.maxSurveys { surveyIDs.append(survey) }
         return true
     }
@@ -94,9 +94,9 @@ struct ConnectivityCheck: Sendable {
     }
 
     /// Schedules the next step, or ends the check.
-    mutating func endStep(now: Duration) {
+    mutating func scheduleNextStep(now: Duration) {
         let isKnown = paths.allSatisfy { $0.result.udp != nil && $0.result.tcp != nil }
-        dueAt = isKnown || now >= deadline ? nil : min(now + Self.stepInterval, deadline)
+        nextStepAt = isKnown || now >= deadline ? nil : min(now + Self.stepInterval, deadline)
     }
 
     /// Handles an ack and returns whether it belongs to this check.
@@ -107,11 +107,11 @@ struct ConnectivityCheck: Sendable {
         return true
     }
 
-    mutating func finishTCPProbe(to name: UInt64, passes: Bool) {
+    mutating func finishTCPProbe(to name: UInt64, succeeded: Bool) {
         guard let index = paths.firstIndex(where: { $0.peer.nameHash == name && $0.tcpProbeState == .open }) else {
             return
         }
         paths[index].tcpProbeState = .finished
-        paths[index].result.tcp = passes
+        paths[index].result.tcp = succeeded
     }
 }

@@ -7,7 +7,7 @@ struct ConnectivitySurvey: Sendable {
         /// The member's results so far, keyed by name hash.
         var results: [UInt64: ConnectivityResult] = [:]
         /// Whether a response is awaited.
-        var isPending = false
+        var isPollInFlight = false
         /// The number of requests without a response.
         var failureCount = 0
         var nextPollAt: Duration
@@ -29,7 +29,7 @@ struct ConnectivitySurvey: Sendable {
     private(set) var members: [Member]
     private let deadline: Duration
     /// When the survey next polls members for their results.
-    private(set) var dueAt: Duration
+    private(set) var nextStepAt: Duration
 
     /// Starts a survey of `members` with the given ID.
     init(_ survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
@@ -38,23 +38,23 @@ struct ConnectivitySurvey: Sendable {
         }
         request = ConnectivityRequest(survey: survey, names: members.map(\.nameHash))
         deadline = now + Self.timeout
-        dueAt = now
+        nextStepAt = now
     }
 
     /// The index of the next member to poll, or nil if none is due or the concurrency limit is reached.
     func nextMemberToPoll(now: Duration) -> Int? {
-        guard members.count(where: \.isPending) < Self.maxConcurrentPolls else { return nil }
-        return members.firstIndex { $0.status == nil && !$0.isPending && $0.nextPollAt <= now }
+        guard members.count(where: \.isPollInFlight) < Self.maxConcurrentPolls else { return nil }
+        return members.firstIndex { $0.status == nil && !$0.isPollInFlight && $0.nextPollAt <= now }
     }
 
-    mutating func markPending(_ index: Int) { members[index].isPending = true }
+    mutating func markPending(_ index: Int) { members[index].isPollInFlight = true }
 
     /// Records the response of the member with this name hash.
     ///
     /// Nil means that the request failed.
     mutating func receive(_ response: ConnectivityResponse?, of name: UInt64, now: Duration) {
-        guard let index = members.firstIndex(where: { $0.peer.nameHash == name && $0.isPending }) else { return }
-        members[index].isPending = false
+        guard let index = members.firstIndex(where: { $0.peer.nameHash == name && $0.isPollInFlight }) else { return }
+        members[index].isPollInFlight = false
         members[index].nextPollAt = now + (members[index].results.isEmpty ? Self.firstPollDelay : Self.pollInterval)
         if let response {
             for entry in response.entries { members[index].results[entry.name] = entry.result }
@@ -62,8 +62,8 @@ struct ConnectivitySurvey: Sendable {
         } else {
             members[index].failureCount += 1
             // A member that counts as dead is not asked again.
-            let isEnough = members[index].failureCount >= Self.maxFailures || !members[index].peer.isLive
-            if isEnough { members[index].status = .unreachable }
+            let shouldStopPolling = members[index].failureCount >= Self.maxFailures || !members[index].peer.isLive
+            if shouldStopPolling { members[index].status = .unreachable }
         }
     }
 
@@ -71,7 +71,7 @@ struct ConnectivitySurvey: Sendable {
     ///
     /// - Returns: The results once the survey is over; nil before.
     mutating func endStep(now: Duration) -> ConnectivitySurveyResult? {
-        dueAt = now + Self.stepInterval
+        nextStepAt = now + Self.stepInterval
         return now >= deadline || members.allSatisfy { $0.status != nil } ? result : nil
     }
 

@@ -5,7 +5,7 @@ struct LocalLoad: Sendable {
     /// The remainder waits for the next tick.
     private static let maxMessagesPerTick = 4
     /// The maximum size of a load message, excluding rates, counts and health reports.
-    private static let overhead = 48
+    private static let messageOverheadBytes = 48
     /// The maximum number of unchanged client counts resent per tick, which leaves room for changed ones.
     private static let maxRepeatedClients = 128
 
@@ -78,7 +78,7 @@ struct LocalLoad: Sendable {
             part.report.connections = report.connections
             part.report.accepted = report.accepted
             // Health reports initially get at most half of the packet, so that they never crowd out the request counts.
-            var room = limit - Self.overhead
+            var room = limit - Self.messageOverheadBytes
             var half = room / 2
             room -= half
             fill(&part.healthReports, from: &dueHealthReports, room: &half, now: now)
@@ -106,7 +106,7 @@ struct LocalLoad: Sendable {
         room: inout Int
     ) {
         while let use = uses.first {
-            let size = 8 + PayloadWriter.size(of: use.microseconds)
+            let size = 8 + PayloadWriter.varintSize(of: use.microseconds)
             guard size <= room else { return }
             room -= size
             list.append(use)
@@ -131,9 +131,9 @@ struct LocalLoad: Sendable {
         while let index = due.first {
             let healthReport = healthReport(index, now: now)
             let size =
-                8 + PayloadWriter.size(of: UInt64(healthReport.streak) << 1)
-                + PayloadWriter.size(of: UInt64(healthReport.ageMilliseconds))
-                + PayloadWriter.size(of: healthReport.encodedUpTime)
+                8 + PayloadWriter.varintSize(of: UInt64(healthReport.streak) << 1)
+                + PayloadWriter.varintSize(of: UInt64(healthReport.ageMilliseconds))
+                + PayloadWriter.varintSize(of: healthReport.encodedUpTime)
             guard size <= room else { return }
             room -= size
             list.append(healthReport)
@@ -145,7 +145,7 @@ struct LocalLoad: Sendable {
     private mutating func fill(_ list: inout [LoadReport.PoolRate], from due: inout ArraySlice<Int>, room: inout Int) {
         while let index = due.first {
             let value = rateTable.value(index)
-            let size = 8 + PayloadWriter.size(of: value)
+            let size = 8 + PayloadWriter.varintSize(of: value)
             guard size <= room else { return }
             room -= size
             let key = PoolKey(rawValue: rateTable.key(index))
@@ -162,7 +162,7 @@ struct LocalLoad: Sendable {
     ) {
         while let index = due.first {
             let value = countTable.value(index)
-            let size = 8 + PayloadWriter.size(of: value)
+            let size = 8 + PayloadWriter.varintSize(of: value)
             guard size <= room else { return }
             room -= size
             let key = BackendKey(rawValue: countTable.key(index))
@@ -179,7 +179,7 @@ struct LocalLoad: Sendable {
     ) {
         while let index = due.first {
             let value = clientTable.value(index)
-            let size = 8 + PayloadWriter.size(of: value)
+            let size = 8 + PayloadWriter.varintSize(of: value)
             guard size <= room else { return }
             room -= size
             list.append(.init(key: ClientCountKey(rawValue: clientTable.key(index)), encoded: value))

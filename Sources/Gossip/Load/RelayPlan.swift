@@ -10,7 +10,7 @@ struct RelayPlan: Sendable {
     private var version: UInt64?
     private var segments: [[Int]] = []
     /// The members of this node's own segment, without the node.
-    private(set) var neighbours: [Int] = []
+    private(set) var segmentPeers: [Int] = []
     private var rotationOffset = 0
 
     /// Recomputes the segments if the set of live members has changed.
@@ -27,7 +27,7 @@ struct RelayPlan: Sendable {
         while count * count < order.count { count += 1 }
         segments = Array(repeating: [], count: count)
         for (index, slot) in order.enumerated() { segments[index * count / order.count].append(slot) }
-        neighbours = segments.first { $0.contains(0) }?.filter { $0 != 0 } ?? []
+        segmentPeers = segments.first { $0.contains(0) }?.filter { $0 != 0 } ?? []
         rotationOffset = Int(truncatingIfNeeded: table.entries[0].nameHash &>> 33)
     }
 

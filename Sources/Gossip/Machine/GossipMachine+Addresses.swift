@@ -3,7 +3,7 @@ import Base
 /// Address selection for members and for this node.
 extension GossipMachine {
     /// Announces this node's new addresses with the same identity and a higher incarnation.
-    mutating func setLocal(_ addresses: [PeerAddress]) {
+    mutating func setLocalAddresses(_ addresses: [PeerAddress]) {
         guard nameConflict == nil, lifecycle != .left, let first = addresses.first else { return }
         var record = localRecord
         record.address = first
@@ -18,7 +18,7 @@ extension GossipMachine {
     }
 
     /// Fills in the alternate addresses that an older release dropped from the same record.
-    mutating func completeAddresses(_ slot: Int, by record: MemberRecord) {
+    mutating func restoreAlternateAddresses(_ slot: Int, by record: MemberRecord) {
         let entry = table.entries[slot]
         guard record.incarnation == entry.incarnation, record.alternateAddresses != nil, !entry.hasAllAddresses else {
             return
@@ -45,7 +45,7 @@ extension GossipMachine {
         for address in entry.addresses
         where table.ipVersions.canReach(address) && !address.isSameEndpoint(as: entry.address) {
             let sequence = sendLinkPing(to: slot, at: address)
-            links.add(
+            linkMonitor.add(
                 AlternateAddressProbe(
                     memberSlot: slot,
                     epoch: entry.identity.epoch,
@@ -57,10 +57,10 @@ extension GossipMachine {
     }
 
     /// Switches to the alternate address at which a member responded.
-    mutating func apply(_ detour: AlternateAddressProbe) {
-        let entry = table.entries[detour.memberSlot]
+    mutating func apply(_ addressProbe: AlternateAddressProbe) {
+        let entry = table.entries[addressProbe.memberSlot]
         // The member may have advertised other addresses since the ping.
-        guard entry.identity.epoch == detour.epoch, entry.hasAddress(detour.address) else { return }
-        table.entries[detour.memberSlot].address = detour.address
+        guard entry.identity.epoch == addressProbe.epoch, entry.hasAddress(addressProbe.address) else { return }
+        table.entries[addressProbe.memberSlot].address = addressProbe.address
     }
 }

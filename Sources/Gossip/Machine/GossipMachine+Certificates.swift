@@ -24,20 +24,20 @@ extension GossipMachine {
     }
 
     mutating func requestCertificates(of name: String, _ request: [UInt8]) {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
         guard let slot = table.slot(of: name), slot > 0, table.entries[slot].isLive, lifecycle == .running,
             supportedProtocol(by: slot) >= GossipProtocol.certificates,
             writer.certificates(.certificateRequest, request)
         else { return effects.append(.certificates(nil, of: name)) }
         writer.member(localRecord)
-        if openExchange(.certificates(name), to: table.entries[slot].address, request: writer.bytes) == nil {
+        if sendTCPRequest(.certificates(name), to: table.entries[slot].address, request: writer.bytes) == nil {
             effects.append(.certificates(nil, of: name))
         }
     }
 
     /// Returns the certificate response payload, or nil if there is none.
     func certificateResponse(_ certificates: [UInt8]?) -> [UInt8]? {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
         guard let certificates, writer.certificates(.certificateResponse, certificates) else { return nil }
         writer.member(localRecord)
         return writer.bytes
@@ -46,15 +46,15 @@ extension GossipMachine {
 
 extension PayloadWriter {
     fileprivate mutating func certificateDigest(_ digest: UInt64) {
-        let mark = begin(.certificateDigest)
-        fixed64(digest)
+        let mark = beginMessage(.certificateDigest)
+        writeFixed64(digest)
         end(mark)
     }
 
     /// Appends a certificate request or response and returns whether it fit.
     fileprivate mutating func certificates(_ kind: MessageKind, _ bytes: [UInt8]) -> Bool {
-        let mark = begin(kind)
-        raw(bytes[...])
+        let mark = beginMessage(kind)
+        writeBytes(bytes[...])
         return end(mark)
     }
 }

@@ -7,8 +7,8 @@ struct ConnectivityState: Sendable {
 
     /// When the connectivity check or survey next needs the timer, or nil if neither is running.
     var dueAt: Duration? {
-        guard let check = check?.dueAt else { return survey?.dueAt }
-        return min(check, survey?.dueAt ?? check)
+        guard let check = check?.nextStepAt else { return survey?.nextStepAt }
+        return min(check, survey?.nextStepAt ?? check)
     }
 }
 
@@ -30,9 +30,12 @@ extension GossipMachine {
     mutating func surveyConnectivity() {
         guard lifecycle == .running, nameConflict == nil, connectivity.survey == nil else { return }
         let lost = table.gone.filter { slot in
-            slot > 0 && table.entries[slot].state == .dead && time - table.entries[slot].since < Self.recentlyDeadWindow
+            slot > 0 && table.entries[slot].state == .dead
+                && time - table.entries[slot].stateChangedAt < Self.recentlyDeadWindow
         }
-        let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.maxRecentlyDead)
+        let latest = lost.sorted { table.entries[$0].stateChangedAt > table.entries[$1].stateChangedAt }.prefix(
+            Self.maxRecentlyDead
+        )
         let members = ([0] + table.live + latest).map { ConnectivityPeer(table.entries[$0]) }
         connectivity.survey = ConnectivitySurvey(random.next(), of: members, now: time)
     }
@@ -46,14 +49,16 @@ extension GossipMachine {
     ///
     /// The first request starts the check.
     mutating func respondToConnectivityRequest(_ request: ConnectivityRequest) -> [UInt8] {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
         writer.connectivityResponse(startOrPollCheck(for: request))
         writer.member(localRecord)
         return writer.bytes
     }
 
     private mutating func startOrPollCheck(for request: ConnectivityRequest) -> ConnectivityResponse {
-        if let check = connectivity.check, connectivity.check?.serves(request.survey) == true { return check.response }
+        if let check = connectivity.check, connectivity.check?.adoptSurvey(request.survey) == true {
+            return check.response
+        }
         let wanted = Set(request.names)
         let members = table.sortedSlots.filter { $0 > 0 && wanted.contains(table.entries[$0].nameHash) }
         let check = ConnectivityCheck(
@@ -66,19 +71,19 @@ extension GossipMachine {
     }
 
     private mutating func continueSurvey() {
-        guard var survey = connectivity.survey, survey.dueAt <= time else { return }
+        guard var survey = connectivity.survey, survey.nextStepAt <= time else { return }
         while let index = survey.nextMemberToPoll(now: time) {
             let end = survey.members[index].peer
-            if end.nameHash == localHash {
+            if end.nameHash == localNameHash {
                 survey.markPending(index)
-                survey.receive(startOrPollCheck(for: survey.request), of: localHash, now: time)
+                survey.receive(startOrPollCheck(for: survey.request), of: localNameHash, now: time)
                 continue
             }
             guard exchanges.count < Self.maxConnectivityExchanges else { break }
-            var writer = PayloadWriter(limit: settings.maxTransfer)
+            var writer = PayloadWriter(limit: settings.maxTransferBytes)
             writer.connectivityRequest(survey.request)
             writer.member(localRecord)
-            guard openExchange(.surveyPoll(end.nameHash), to: end.address, request: writer.bytes) != nil else {
+            guard sendTCPRequest(.surveyPoll(end.nameHash), to: end.address, request: writer.bytes) != nil else {
                 break
             }
             survey.markPending(index)
@@ -89,7 +94,7 @@ extension GossipMachine {
     }
 
     private mutating func continueCheck() {
-        guard var check = connectivity.check, let due = check.dueAt, due <= time else { return }
+        guard var check = connectivity.check, let due = check.nextStepAt, due <= time else { return }
         for index in check.takeDuePings(now: time) {
             let sequence = nextSequence()
             check.paths[index].pingSequences.append(sequence)
@@ -101,15 +106,15 @@ extension GossipMachine {
         }
         while exchanges.count < Self.maxConnectivityExchanges, let index = check.nextTCPProbeIndex {
             let end = check.paths[index].peer
-            var writer = PayloadWriter(limit: settings.maxTransfer)
-            writer.streamPing(end.target)
+            var writer = PayloadWriter(limit: settings.maxTransferBytes)
+            writer.writeTCPPing(end.target)
             if nameConflict == nil { writer.member(localRecord) }
-            guard openExchange(.connectivityProbe(end.nameHash), to: end.address, request: writer.bytes) != nil else {
+            guard sendTCPRequest(.connectivityProbe(end.nameHash), to: end.address, request: writer.bytes) != nil else {
                 break
             }
             check.paths[index].tcpProbeState = .open
         }
-        check.endStep(now: time)
+        check.scheduleNextStep(now: time)
         connectivity.check = check
     }
 }

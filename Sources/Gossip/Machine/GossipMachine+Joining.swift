@@ -41,28 +41,28 @@ extension GossipMachine {
     mutating func contactNextSeeds() {
         timers.nextJoinAt = nil
         guard lifecycle == .running, !isJoined else { return }
-        if seeds.remoteAddresses.isEmpty { return awaitMember() }
+        if seeds.remoteAddresses.isEmpty { return waitForInboundContact() }
         // The protocol numbers of the seeds are not known yet.
         let request = encodeState(.stateRequest, sections: .all, for: GossipProtocol.first)
-        for address in seeds.next(Self.concurrentSeeds) { _ = openExchange(.join, to: address, request: request) }
-        if seeds.isRoundOver { endJoinRound() } else { timers.nextJoinAt = time + Self.joinAttemptDelay }
+        for address in seeds.next(Self.concurrentSeeds) { _ = sendTCPRequest(.join, to: address, request: request) }
+        if seeds.hasTriedAllSeeds { endJoinRound() } else { timers.nextJoinAt = time + Self.joinAttemptDelay }
     }
 
     /// Ends a join attempt in which no seed responded.
     ///
     /// Tries a member that was discovered without the seeds, and otherwise retries the seeds after a delay.
     mutating func endJoinRound() {
-        guard lifecycle == .running, !isJoined, seeds.isRoundOver, !exchanges.contains(.join) else { return }
+        guard lifecycle == .running, !isJoined, seeds.hasTriedAllSeeds, !exchanges.contains(.join) else { return }
         if seeds.allLeadToSelf {
             seeds.beginRound()
-            return awaitMember()
+            return waitForInboundContact()
         }
-        if !timers.didTryMember, let slot = randomLiveSlots(1).first {
-            timers.didTryMember = true
+        if !timers.didTryNonSeedMember, let slot = randomLiveSlots(1).first {
+            timers.didTryNonSeedMember = true
             let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
-            if openExchange(.join, to: table.entries[slot].address, request: request) != nil { return }
+            if sendTCPRequest(.join, to: table.entries[slot].address, request: request) != nil { return }
         }
-        timers.didTryMember = false
+        timers.didTryNonSeedMember = false
         if table.live.isEmpty, time - startedAt >= discoveryTimeout { reportNoPeersFound() }
         seeds.beginRound()
         timers.nextJoinAt = time + settings.reconnectInterval * (0.5 + 0.5 * random.fraction())
@@ -72,20 +72,20 @@ extension GossipMachine {
     ///
     /// After a restart, members find this node and it fetches their state. A node that is never contacted starts a new
     /// cluster.
-    private mutating func awaitMember() {
+    private mutating func waitForInboundContact() {
         if table.live.isEmpty, time - startedAt >= discoveryTimeout { return markJoined() }
         timers.nextJoinAt = time + (seeds.remoteAddresses.isEmpty ? Self.joinAttemptDelay : Self.selfSeedRetryDelay)
         guard !exchanges.contains(.join), let slot = randomLiveSlots(1).first else { return }
         let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
-        _ = openExchange(.join, to: table.entries[slot].address, request: request)
+        _ = sendTCPRequest(.join, to: table.entries[slot].address, request: request)
     }
 
     /// Reports once that no member responds.
     ///
     /// Discovery continues.
     private mutating func reportNoPeersFound() {
-        guard !isAlone else { return }
-        isAlone = true
+        guard !didReportNoPeers else { return }
+        didReportNoPeers = true
         effects.append(.noPeersFound)
     }
 
@@ -102,7 +102,7 @@ extension GossipMachine {
     /// Pings members that are locally marked dead but that peers report as alive.
     mutating func sendVerificationPings() {
         let table = self.table
-        let items = verifications.takeDue(now: time) { item in
+        let items = livenessChecks.takeDue(now: time) { item in
             guard let slot = table.slot(of: item.identity.name) else { return false }
             let entry = table.entries[slot]
             return !entry.isLive && item.identity.epoch >= entry.identity.epoch
@@ -121,7 +121,7 @@ extension GossipMachine {
     mutating func sendDiscoveryPing(to address: PeerAddress, target: Ping.Target, accusation: MemberRecord?) {
         var writer = PayloadWriter(limit: settings.maxPayload)
         let ping = Ping(sequence: nextSequence(), target: target, wantsRecord: true)
-        if target == .anyone { seedPing = (ping.sequence, address) }
+        if target == .anyNode { seedPing = (ping.sequence, address) }
         writer.ping(ping)
         if let accusation { writer.member(accusation) }
         if nameConflict == nil { writer.member(localRecord) }
@@ -130,7 +130,7 @@ extension GossipMachine {
     }
 
     /// Announces a change in this node's metadata.
-    mutating func setLocal(_ metadata: MemberMetadata) {
+    mutating func setLocalMetadata(_ metadata: MemberMetadata) {
         guard nameConflict == nil, lifecycle != .left, metadata != table.entries[0].metadata else { return }
         var record = localRecord
         record.metadata = metadata

@@ -4,45 +4,51 @@
 /// while state transfers and many updates are lost. So each member is periodically checked with a small packet, a
 /// full-size packet and a TCP connection.
 extension GossipMachine {
-    private static let maxChecks = 4
+    private static let maxConcurrentLinkChecks = 4
     /// A new member is not checked before this time has passed, so that it can finish starting.
-    private static let settlingTime = Duration.seconds(3)
+    private static let newMemberGracePeriod = Duration.seconds(3)
     /// A failed check is repeated after this time.
-    private static let retryInterval = Duration.seconds(1)
+    private static let linkCheckRetryInterval = Duration.seconds(1)
     /// How long after a member's last report of failed TCP connections to this node the problem counts as resolved.
     private static let tcpBlockedExpiry = Duration.seconds(60)
 
     /// Evaluates finished link checks and starts the next one.
     mutating func checkLinks() {
         let timeout = settings.exchangeTimeout + settings.digestInterval / 2
-        while let index = links.checks.firstIndex(where: { $0.isFinished(at: time, within: timeout) }) {
-            evaluate(links.checks.remove(at: index))
+        while let index = linkMonitor.checks.firstIndex(where: { $0.isFinished(at: time, within: timeout) }) {
+            evaluate(linkMonitor.checks.remove(at: index))
         }
         clearLinkFailures()
         // After a failure all members are checked soon, to find out whether one is affected or all.
         let isDue =
-            time - (links.checkedAt ?? startedAt) >= settings.linkCheckInterval
+            time - (linkMonitor.lastCheckStartedAt ?? startedAt) >= settings.linkCheckInterval
             || table.live.contains { table.entries[$0].link.isFailing }
-        guard isDue, nameConflict == nil, links.checks.count < Self.maxChecks else { return }
+        guard isDue, nameConflict == nil, linkMonitor.checks.count < Self.maxConcurrentLinkChecks else { return }
         let due = table.live.filter { slot in
             let entry = table.entries[slot]
-            return entry.state == .alive && entry.link.dueAt <= time && time - entry.since >= Self.settlingTime
-                && !links.checks.contains { $0.memberSlot == slot }
+            return entry.state == .alive && entry.link.nextCheckAt <= time
+                && time - entry.stateChangedAt >= Self.newMemberGracePeriod
+                && !linkMonitor.checks.contains { $0.memberSlot == slot }
         }
-        if let slot = due.min(by: { table.entries[$0].link.dueAt < table.entries[$1].link.dueAt }) {
+        if let slot = due.min(by: { table.entries[$0].link.nextCheckAt < table.entries[$1].link.nextCheckAt }) {
             checkLink(to: slot)
         }
     }
 
     private mutating func checkLink(to slot: Int) {
         let entry = table.entries[slot]
-        links.checkedAt = time
-        table.entries[slot].link.dueAt = time + settings.linkCheckInterval * 2
+        linkMonitor.lastCheckStartedAt = time
+        table.entries[slot].link.nextCheckAt = time + settings.linkCheckInterval * 2
         let isReachable = table.ipVersions.canReach(entry.address)
-        recordResult(.ipVersionMismatch, of: slot, passes: isReachable)
+        recordResult(.ipVersionMismatch, of: slot, succeeded: isReachable)
         guard isReachable else { return reportLinkFailure(.ipVersionMismatch, of: slot) }
         let full = sendLinkPing(to: slot, at: entry.address, size: settings.maxPayload)
-        var check = LinkCheck(memberSlot: slot, epoch: entry.identity.epoch, startedAt: time, fullPingSequence: full)
+        var check = LinkCheck(
+            memberSlot: slot,
+            epoch: entry.identity.epoch,
+            startedAt: time,
+            fullSizePingSequence: full
+        )
         if entry.link.isFailing(.largePacketsLost) {
             check.smallPingSequence = sendLinkPing(to: slot, at: entry.address)
         }
@@ -52,7 +58,7 @@ extension GossipMachine {
             target: entry.pingTarget,
             at: entry.address
         )
-        links.checks.append(check)
+        linkMonitor.checks.append(check)
     }
 
     /// Sends a ping that checks a link or address, outside failure detection, and returns its sequence number.
@@ -69,48 +75,51 @@ extension GossipMachine {
     ///
     /// Returns false for any other ack, which may belong to a failure detection probe.
     mutating func handleLinkAck(_ sequence: UInt64, of slot: Int) -> Bool {
-        if let detour = links.takeAddressProbe(sequence, of: slot) {
+        if let detour = linkMonitor.takeAddressProbe(sequence, of: slot) {
             apply(detour)
             return true
         }
-        let index = links.checks.firstIndex {
-            $0.memberSlot == slot && ($0.fullPingSequence == sequence || $0.smallPingSequence == sequence)
+        let index = linkMonitor.checks.firstIndex {
+            $0.memberSlot == slot && ($0.fullSizePingSequence == sequence || $0.smallPingSequence == sequence)
         }
         guard let index else { return false }
-        links.checks[index].ackedSequences.insert(sequence)
+        linkMonitor.checks[index].ackedSequences.insert(sequence)
         return true
     }
 
     /// Records the result of a link check's TCP probe.
     mutating func finishLinkTCPProbe(_ id: UInt64, didRespond: Bool) {
-        guard let index = links.checks.firstIndex(where: { $0.exchangeID == id }) else { return }
-        links.checks[index].exchangeID = nil
-        links.checks[index].isTCPAcked = didRespond
+        guard let index = linkMonitor.checks.firstIndex(where: { $0.exchangeID == id }) else { return }
+        linkMonitor.checks[index].exchangeID = nil
+        linkMonitor.checks[index].didTCPProbeSucceed = didRespond
     }
 
     private mutating func evaluate(_ check: LinkCheck) {
         let entry = table.entries[check.memberSlot]
         guard entry.isLive, entry.identity.epoch == check.epoch else { return }
         // Not even a small packet was acknowledged: the member may be dead, or not reachable at this address.
-        if !check.isFullAcked, check.isSmallAcked == false { return tryOtherAddresses(of: check.memberSlot) }
-        evaluate(.largePacketsLost, of: check.memberSlot, passes: check.isFullAcked)
-        guard check.isFullAcked || check.isSmallAcked == true, let passes = check.isTCPAcked else { return }
-        evaluate(.tcpBlocked, of: check.memberSlot, passes: passes)
+        if !check.isFullSizePingAcked, check.isSmallPingAcked == false {
+            return tryOtherAddresses(of: check.memberSlot)
+        }
+        evaluate(.largePacketsLost, of: check.memberSlot, succeeded: check.isFullSizePingAcked)
+        guard check.isFullSizePingAcked || check.isSmallPingAcked == true, let succeeded = check.didTCPProbeSucceed
+        else { return }
+        evaluate(.tcpBlocked, of: check.memberSlot, succeeded: succeeded)
     }
 
-    private mutating func evaluate(_ failure: LinkFailure, of slot: Int, passes: Bool) {
-        recordResult(failure, of: slot, passes: passes)
-        guard !passes else { return }
+    private mutating func evaluate(_ failure: LinkFailure, of slot: Int, succeeded: Bool) {
+        recordResult(failure, of: slot, succeeded: succeeded)
+        guard !succeeded else { return }
         guard table.entries[slot].link.isBlocked(failure) else {
-            table.entries[slot].link.dueAt = time + Self.retryInterval
+            table.entries[slot].link.nextCheckAt = time + Self.linkCheckRetryInterval
             return
         }
         reportLinkFailure(failure, of: slot)
     }
 
-    private mutating func recordResult(_ failure: LinkFailure, of slot: Int, passes: Bool) {
+    private mutating func recordResult(_ failure: LinkFailure, of slot: Int, succeeded: Bool) {
         let wasBlocked = table.entries[slot].link.isBlocked(failure)
-        table.entries[slot].link.record(failure, passes: passes)
+        table.entries[slot].link.record(failure, succeeded: succeeded)
         if table.entries[slot].link.isBlocked(failure) != wasBlocked { isViewStale = true }
     }
 
@@ -120,16 +129,16 @@ extension GossipMachine {
         let isEverywhere =
             table.live.count > 1 && table.live.allSatisfy { table.entries[$0].link.isFailing(failure) }
         if failure == .tcpBlocked, !isEverywhere { sendTCPBlocked(slot) }
-        guard links.loggedFailures[failure] == nil else { return }
+        guard linkMonitor.loggedFailures[failure] == nil else { return }
         let identity = table.entries[slot].identity
-        links.loggedFailures[failure] = identity
+        linkMonitor.loggedFailures[failure] = identity
         log(.blocked(failure, with: identity, isEverywhere: isEverywhere))
     }
 
     private mutating func clearLinkFailures() {
-        for (failure, identity) in links.loggedFailures
+        for (failure, identity) in linkMonitor.loggedFailures
         where !table.live.contains(where: { table.entries[$0].link.isBlocked(failure) }) {
-            links.loggedFailures[failure] = nil
+            linkMonitor.loggedFailures[failure] = nil
             if case .live = table.status(of: identity) { log(.unblocked(failure, with: identity)) }
         }
     }
@@ -149,8 +158,8 @@ extension GossipMachine {
     /// Handles a member's report that its TCP connections to this node fail.
     mutating func receiveTCPBlocked(from sender: MemberIdentity) {
         guard case .live = table.status(of: sender) else { return }
-        let isKnown = links.tcpBlockedAt.map { time - $0 < Self.tcpBlockedExpiry } ?? false
-        links.tcpBlockedAt = time
+        let isKnown = linkMonitor.tcpBlockedReportedAt.map { time - $0 < Self.tcpBlockedExpiry } ?? false
+        linkMonitor.tcpBlockedReportedAt = time
         if !isKnown { log(.inboundTCPBlocked(to: sender)) }
     }
 }

@@ -28,7 +28,7 @@ extension GossipMachine {
     /// Returns the load messages for a new gossip interval.
     ///
     /// If the set of live members changed, all values are included so that new members get them.
-    private mutating func tick(limit: Int, wantsRelay: Bool) -> [LoadMessage] {
+    private mutating func nextLoadMessages(limit: Int, wantsRelay: Bool) -> [LoadMessage] {
         let isFullReport = fullReportVersion != table.liveVersion
         fullReportVersion = table.liveVersion
         return localLoad.tick(
@@ -42,7 +42,7 @@ extension GossipMachine {
     /// Sends this node's load and health reports to all members, directly or through relays.
     private mutating func sendLoad() {
         guard lifecycle == .running, nameConflict == nil else { return }
-        if table.live.count + 1 > settings.maxMesh {
+        if table.live.count + 1 > settings.maxFullMeshMembers {
             sendLoadThroughRelays()
         } else if !table.live.isEmpty {
             sendLoadToAll()
@@ -52,7 +52,7 @@ extension GossipMachine {
 
     private mutating func sendLoadToAll() {
         let rebroadcastBytes = takeRebroadcasts()
-        let parts = tick(limit: settings.maxPayload - 1 - rebroadcastBytes.count, wantsRelay: false)
+        let parts = nextLoadMessages(limit: settings.maxPayload - 1 - rebroadcastBytes.count, wantsRelay: false)
         let relays = relaysForPartitioned(tick: localLoad.sequence)
         for (index, part) in parts.enumerated() {
             var writer = PayloadWriter(limit: settings.maxPayload)
@@ -73,7 +73,7 @@ extension GossipMachine {
     private mutating func sendLoadThroughRelays() {
         relayPlan.update(table)
         let envelope = localIdentity.name.utf8.count + 24
-        let parts = tick(limit: settings.maxPayload - envelope, wantsRelay: true)
+        let parts = nextLoadMessages(limit: settings.maxPayload - envelope, wantsRelay: true)
         let relays = relayPlan.relays(tick: localLoad.sequence)
         for part in parts {
             var writer = PayloadWriter(limit: settings.maxPayload)
@@ -89,7 +89,7 @@ extension GossipMachine {
     }
 
     private mutating func queueForRelay(_ payload: [UInt8]) {
-        guard var reader = PayloadReader(payload), reader.next() != nil else { return }
+        guard var reader = PayloadReader(payload), reader.nextMessageKind() != nil else { return }
         _ = relayBatch.add(reader.body, of: localIdentity)
     }
 
@@ -98,7 +98,7 @@ extension GossipMachine {
         let payloads = relayBatch.takePayloads(limit: settings.maxPayload)
         guard !payloads.isEmpty else { return }
         relayPlan.update(table)
-        let receivers = table.live.count + 1 > settings.maxMesh ? relayPlan.neighbours : table.live
+        let receivers = table.live.count + 1 > settings.maxFullMeshMembers ? relayPlan.segmentPeers : table.live
         for payload in payloads {
             for slot in receivers {
                 effects.append(.send(payload: payload, to: table.entries[slot].address))

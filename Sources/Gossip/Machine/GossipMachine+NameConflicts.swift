@@ -15,7 +15,7 @@ extension GossipMachine {
         guard lifecycle != .left else { return }
         if nameConflict != nil { return updateNameHolder(record) }
         guard record.identity.epoch >= localIdentity.epoch else { return }
-        if record.identity.epoch > localIdentity.epoch { return loseName(to: record) }
+        if record.identity.epoch > localIdentity.epoch { return yieldNodeName(to: record) }
         let incarnation = table.entries[0].incarnation
         // This node's own record at the current or a later incarnation would have its current address. So this record
         // describes another node with the same name that started in the same millisecond.
@@ -33,16 +33,16 @@ extension GossipMachine {
     /// Yields the name to a newer node.
     ///
     /// All members prefer the later epoch, so this node stops announcing itself.
-    private mutating func loseName(to record: MemberRecord) {
+    private mutating func yieldNodeName(to record: MemberRecord) {
         // A record with this node's own address must come from an earlier process of this node, after which the clock was set
         // back. In that case, and when no live node has the name, this node may take it again.
-        let isFree = !record.state.isLive || record.address.isSameEndpoint(as: table.entries[0].address)
-        nameConflict = NameConflictState(isRestartRequested: isFree)
+        let canReclaimName = !record.state.isLive || record.address.isSameEndpoint(as: table.entries[0].address)
+        nameConflict = NameConflictState(isRestartRequested: canReclaimName)
         table.update(0, to: record, now: time)
         isViewStale = true
         rebroadcasts = []
         enqueueUpdate(0)
-        if isFree {
+        if canReclaimName {
             effects.append(.staleEpoch(by: record.identity))
         } else {
             effects.append(.nameConflict(by: record.identity, at: record.address))
@@ -66,7 +66,8 @@ extension GossipMachine {
     mutating func reclaimNameIfFree() {
         guard let nameConflict, !nameConflict.isRestartRequested else { return }
         let holder = table.entries[0]
-        guard holder.state == .left || holder.state == .dead && time - holder.since >= Self.nameReclaimDelay else {
+        guard holder.state == .left || holder.state == .dead && time - holder.stateChangedAt >= Self.nameReclaimDelay
+        else {
             return
         }
         self.nameConflict?.isRestartRequested = true
@@ -77,7 +78,7 @@ extension GossipMachine {
     mutating func receiveFromSameName(_ payload: [UInt8], sender: MemberIdentity, source: PeerAddress) {
         guard lifecycle == .running, var reader = PayloadReader(payload) else { return }
         if sender == localIdentity {
-            while let kind = reader.next() {
+            while let kind = reader.nextMessageKind() {
                 guard kind == MessageKind.ping.rawValue, let ping = reader.ping(), let seedPing else { continue }
                 if ping.sequence == seedPing.sequence { seeds.record(seedPing.address, isLocal: true) }
             }
@@ -90,7 +91,7 @@ extension GossipMachine {
             return send(writer, to: source)
         }
         var isRecordMissing = nameConflict == nil
-        while let kind = reader.next() {
+        while let kind = reader.nextMessageKind() {
             guard kind == MessageKind.member.rawValue, let head = reader.memberHead(),
                 head.identity.name == localIdentity.name,
                 let record = reader.member(after: head)
@@ -98,6 +99,6 @@ extension GossipMachine {
             isRecordMissing = false
             handleLocalRecord(record)
         }
-        if isRecordMissing { introduce(to: source, size: payload.count) }
+        if isRecordMissing { exchangeRecords(to: source, size: payload.count) }
     }
 }

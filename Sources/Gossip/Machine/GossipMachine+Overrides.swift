@@ -31,7 +31,7 @@ extension GossipMachine {
     }
 
     private func hasValidNames(_ subject: BackendOverride.Subject) -> Bool {
-        subject.pool.utf8.count <= settings.maxName && subject.backend.utf8.count <= settings.maxName
+        subject.pool.utf8.count <= settings.maxNameLength && subject.backend.utf8.count <= settings.maxNameLength
     }
 
     /// Stores a received or restored override.
@@ -85,7 +85,7 @@ extension GossipMachine {
 
     /// Publishes the active overrides and persists the store, if they changed.
     mutating func publishOverrides() {
-        if let changed = overrides.takeActive(wall: wallMilliseconds) {
+        if let changed = overrides.takeActiveIfChanged(wall: wallMilliseconds) {
             activeOverrides = changed
             isViewStale = true
         }

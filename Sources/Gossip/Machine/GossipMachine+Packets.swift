@@ -25,7 +25,7 @@ extension GossipMachine {
         guard var reader = PayloadReader(payload) else { return log(.malformed(sender: sender)) }
         recordPacket(of: sender)
         var packet = Packet(sender: sender, source: source, size: payload.count)
-        while let kind = reader.next() {
+        while let kind = reader.nextMessageKind() {
             if let kind = MessageKind(rawValue: kind) { read(kind, &reader, &packet) }
         }
         recordPacket(of: sender)
@@ -47,7 +47,7 @@ extension GossipMachine {
             packet.ping = reader.ping()
             isRead = packet.ping != nil
         case .ack, .nack:
-            if let sequence = reader.varint() {
+            if let sequence = reader.readVarint() {
                 receiveResponse(kind, sequence, packet)
             } else {
                 isRead = false
@@ -66,11 +66,11 @@ extension GossipMachine {
         case .load, .relayedLoad: isRead = readLoad(kind, &reader, packet.sender)
         case .digest:
             if let (digest, isResponse) = reader.digest() {
-                if compare(digest, of: packet.sender), !isResponse { packet.isDigestWanted = true }
+                if handlePeerDigest(digest, of: packet.sender), !isResponse { packet.isDigestWanted = true }
             } else {
                 isRead = false
             }
-        case .certificateDigest: isRead = receiveCertificateDigest(reader.fixed64(), of: packet.sender)
+        case .certificateDigest: isRead = receiveCertificateDigest(reader.readFixed64(), of: packet.sender)
         case .padding, .stateRequest, .stateResponse, .streamPing, .streamAck, .healthReports, .pathRequest,
             .pathResponse,
             .nameRequest, .nameResponse, .certificateRequest, .certificateResponse, .peerQuery, .peerQueryResponse:
@@ -132,7 +132,7 @@ extension GossipMachine {
         var isUnknownSender = false
         switch table.status(of: packet.sender) {
         case .unknown, .newerEpoch:
-            if packet.ping == nil { return introduce(to: packet.source, size: packet.size) }
+            if packet.ping == nil { return exchangeRecords(to: packet.source, size: packet.size) }
             isUnknownSender = !packet.hasSenderRecord
         case .live(let slot):
             live = slot
@@ -148,12 +148,13 @@ extension GossipMachine {
         var wantsRecord = false
         if let ping = packet.ping {
             let isMine =
-                ping.target == .anyone || ping.target == Ping.Target(nameHash: localHash, epoch: localIdentity.epoch)
-            if isMine { writer.response(.ack, sequence: ping.sequence) }
+                ping.target == .anyNode
+                || ping.target == Ping.Target(nameHash: localNameHash, epoch: localIdentity.epoch)
+            if isMine { writer.writeResponse(.ack, sequence: ping.sequence) }
             wantsRecord = ping.wantsRecord || !isMine
         }
         if isUnknownSender, writer.writableBytes >= Self.discoveryPingSize {
-            writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
+            writer.ping(Ping(sequence: nextSequence(), target: .anyNode, wantsRecord: true))
         }
         if wantsRecord || isUnknownSender, nameConflict == nil { writer.member(localRecord) }
         if let accusedSlot, table.entries[accusedSlot].nextAccusationAt <= time {
@@ -168,10 +169,10 @@ extension GossipMachine {
     }
 
     /// Exchanges records with an unknown sender, using a packet no larger than `size`, the size of the sender's.
-    mutating func introduce(to source: PeerAddress, size: Int) {
+    mutating func exchangeRecords(to source: PeerAddress, size: Int) {
         guard introductionLimiter.allow(at: time) else { return }
         var writer = PayloadWriter(limit: min(size, settings.maxPayload))
-        writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
+        writer.ping(Ping(sequence: nextSequence(), target: .anyNode, wantsRecord: true))
         guard writer.bytes.count <= size else { return }
         if nameConflict == nil { writer.member(localRecord) }
         writer.pad(to: min(size, settings.maxPayload))

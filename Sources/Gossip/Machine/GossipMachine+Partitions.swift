@@ -6,13 +6,13 @@ extension GossipMachine {
     /// A member counts as partitioned after this long without a direct load report.
     private static let partitionTimeout = Duration.seconds(3)
     /// How long a partition lasts before it is logged.
-    private static let warningDelay = Duration.seconds(10)
+    private static let partitionWarningDelay = Duration.seconds(10)
     /// The maximum number of members that relay this node's load per tick.
-    private static let maxRelays = 2
+    private static let maxPartitionRelays = 2
 
     private func isPartitioned(_ slot: Int, for partitionTimeout: Duration) -> Bool {
         let entry = table.entries[slot]
-        return entry.state == .alive && time - entry.since >= partitionTimeout
+        return entry.state == .alive && time - entry.stateChangedAt >= partitionTimeout
             && entry.lastLoadReportAt.map { time - $0 >= partitionTimeout } ?? true
     }
 
@@ -23,22 +23,24 @@ extension GossipMachine {
         let reached = table.live.filter { !isPartitioned($0, for: Self.partitionTimeout) }
         guard !reached.isEmpty, reached.count < table.live.count else { return [] }
         let first = Int(truncatingIfNeeded: tick % UInt64(reached.count))
-        return (0..<min(Self.maxRelays, reached.count)).map { reached[(first + $0) % reached.count] }
+        return (0..<min(Self.maxPartitionRelays, reached.count)).map { reached[(first + $0) % reached.count] }
     }
 
     /// Logs members that are partitioned from this node, once per outage.
     mutating func checkPartitions() {
         let partitioned = table.live.filter {
-            isPartitioned($0, for: Self.warningDelay) && !table.entries[$0].isTCPOnly
+            isPartitioned($0, for: Self.partitionWarningDelay) && !table.entries[$0].isTCPOnly
         }
         // A node that is cut off from every member is reported by other checks, not as a partial partition.
         guard partitioned.count < table.live.count else { return }
         let identities = Set(partitioned.map { table.entries[$0].identity })
-        for identity in identities.subtracting(links.partitionedMembers).sorted() { log(.linkDown(from: identity)) }
-        for identity in links.partitionedMembers.subtracting(identities).sorted() {
+        for identity in identities.subtracting(linkMonitor.partitionedMembers).sorted() {
+            log(.linkDown(from: identity))
+        }
+        for identity in linkMonitor.partitionedMembers.subtracting(identities).sorted() {
             if case .live = table.status(of: identity) { log(.linkRestored(with: identity)) }
         }
-        if identities != links.partitionedMembers { isViewStale = true }
-        links.partitionedMembers = identities
+        if identities != linkMonitor.partitionedMembers { isViewStale = true }
+        linkMonitor.partitionedMembers = identities
     }
 }

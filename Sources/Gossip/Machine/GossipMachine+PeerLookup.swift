@@ -15,17 +15,17 @@ extension GossipMachine {
             supportedProtocol(by: slot) >= GossipProtocol.peerLookups
                 && peerResolver.canQuery(table.entries[slot].nameHash)
         }
-        var writer = PayloadWriter(limit: settings.maxTransfer)
-        for question in questions { writer.nameRequest(question) }
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
+        for question in questions { writer.writeLookupRequest(question) }
         writer.member(localRecord)
         for slot in members.shuffled(using: &random).prefix(PeerResolver.concurrentMembers) {
             let (member, address) = (table.entries[slot].nameHash, table.entries[slot].address)
-            let purpose = PendingExchanges.Purpose.peerLookup(member, search: peerResolver.searchID)
-            guard openExchange(purpose, to: address, request: writer.bytes) != nil else { break }
+            let purpose = PendingTCPRequests.Purpose.peerLookup(member, search: peerResolver.batchID)
+            guard sendTCPRequest(purpose, to: address, request: writer.bytes) != nil else { break }
             peerResolver.markQueried(member, now: time)
         }
-        guard peerResolver.dueAt == nil else { return }
-        for question in peerResolver.abandonSearch(now: time) { effects.append(.resolved(question, nil)) }
+        guard peerResolver.nextStepAt == nil else { return }
+        for question in peerResolver.abandonBatch(now: time) { effects.append(.resolved(question, nil)) }
     }
 
     /// Responds to a peer's lookups with the results that this node has.
@@ -35,10 +35,10 @@ extension GossipMachine {
     )
         -> [UInt8]
     {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
         writer.member(localRecord)
         for question in questions {
-            if let known = lookUp(question) { writer.nameResponse(known, to: question) }
+            if let known = lookUp(question) { writer.writeLookupResponse(known, to: question) }
         }
         return writer.bytes
     }

@@ -1,5 +1,5 @@
 extension GossipMachine {
-    private static let maxProbes = 16
+    private static let maxConcurrentProbes = 16
     private static let maxPriorityProbes = 3
     private static let maxRelayedProbes = 64
     /// How long after its last load report a silent member is probed ahead of the round-robin order.
@@ -16,7 +16,7 @@ extension GossipMachine {
         let probed = probes.map(\.memberSlot)
         let slot = probeOrder.next(in: table, using: &random) { entry in
             // Only UDP packets count: a response over TCP does not show that UDP works.
-            !entry.wasSeenOverUDP(since: fresh) || entry.isTCPOnly
+            !entry.wasSeenOverUDP(stateChangedAt: fresh) || entry.isTCPOnly
         }
         if let slot {
             if !probed.contains(slot) { startProbe(slot) }
@@ -28,7 +28,8 @@ extension GossipMachine {
         var started = 0
         for slot in table.live where started < Self.maxPriorityProbes {
             guard let lastLoad = table.entries[slot].lastLoadReportAt, time - lastLoad < Self.priorityProbeWindow,
-                !table.entries[slot].wasSeenOverUDP(since: fresh), !probes.contains(where: { $0.memberSlot == slot })
+                !table.entries[slot].wasSeenOverUDP(stateChangedAt: fresh),
+                !probes.contains(where: { $0.memberSlot == slot })
             else { continue }
             startProbe(slot)
             started += 1
@@ -36,7 +37,9 @@ extension GossipMachine {
     }
 
     mutating func startProbe(_ slot: Int) {
-        guard probes.count < Self.maxProbes, !probes.contains(where: { $0.memberSlot == slot }) else { return }
+        guard probes.count < Self.maxConcurrentProbes, !probes.contains(where: { $0.memberSlot == slot }) else {
+            return
+        }
         let entry = table.entries[slot]
         let probe = Probe(
             memberSlot: slot,
@@ -70,12 +73,12 @@ extension GossipMachine {
             }
             let probe = probes[index]
             let entry = table.entries[probe.memberSlot]
-            if probe.stage == .direct, !entry.wasSeenOverUDP(since: probe.sentAt) {
+            if probe.stage == .direct, !entry.wasSeenOverUDP(stateChangedAt: probe.sentAt) {
                 tryOtherAddresses(of: probe.memberSlot)
             }
             if !entry.isLive || entry.identity.epoch != probe.epoch {
                 probes.remove(at: index)
-            } else if entry.wasSeenOverUDP(since: probe.sentAt) {
+            } else if entry.wasSeenOverUDP(stateChangedAt: probe.sentAt) {
                 probes.remove(at: index)
                 localHealth.recordSuccess()
             } else if probe.stage == .direct, !entry.isTCPOnly, startIndirectProbe(index) {
@@ -84,7 +87,11 @@ extension GossipMachine {
                 index += 1
             } else {
                 probes.remove(at: index)
-                if entry.wasSeen(since: probe.sentAt) { localHealth.recordSuccess() } else { handleProbeFailure(probe) }
+                if entry.wasSeen(stateChangedAt: probe.sentAt) {
+                    localHealth.recordSuccess()
+                } else {
+                    handleProbeFailure(probe)
+                }
             }
         }
     }
@@ -116,7 +123,7 @@ extension GossipMachine {
     private mutating func startTCPProbe(_ index: Int) -> Bool {
         let slot = probes[index].memberSlot
         let entry = table.entries[slot]
-        let purpose = PendingExchanges.Purpose.probe(slot: slot, epoch: entry.identity.epoch)
+        let purpose = PendingTCPRequests.Purpose.probe(slot: slot, epoch: entry.identity.epoch)
         guard let id = startTCPProbe(purpose, of: entry.record(now: time), target: entry.pingTarget, at: entry.address)
         else { return false }
         probes[index].stage = .tcp
@@ -131,23 +138,23 @@ extension GossipMachine {
     ///
     /// - Returns: The exchange ID, or nil if too many exchanges are in progress.
     mutating func startTCPProbe(
-        _ purpose: PendingExchanges.Purpose,
+        _ purpose: PendingTCPRequests.Purpose,
         of record: MemberRecord,
         target: Ping.Target,
         at address: PeerAddress? = nil
     ) -> UInt64? {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
-        writer.streamPing(target)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
+        writer.writeTCPPing(target)
         if record.state != .alive { writer.member(record) }
         if nameConflict == nil { writer.member(localRecord) }
-        return openExchange(purpose, to: address ?? record.address, request: writer.bytes)
+        return sendTCPRequest(purpose, to: address ?? record.address, request: writer.bytes)
     }
 
     /// Suspects a member after the direct, indirect and TCP probes all failed.
     private mutating func handleProbeFailure(_ probe: Probe) {
         localHealth.recordFailure(probe.indirectProberCount > 0 ? probe.indirectProberCount - probe.nackCount : 1)
         let incarnation = table.entries[probe.memberSlot].incarnation
-        accuse(probe.memberSlot, incarnation: incarnation, accuser: localHash)
+        accuse(probe.memberSlot, incarnation: incarnation, accuser: localNameHash)
     }
 
     /// Handles the end of a TCP probe.
@@ -193,7 +200,7 @@ extension GossipMachine {
             guard relayedProbes[index].memberSlot == sender else { return }
             let relayed = relayedProbes.remove(at: index)
             var writer = PayloadWriter(limit: settings.maxPayload)
-            writer.response(.ack, sequence: relayed.originalSequence)
+            writer.writeResponse(.ack, sequence: relayed.originalSequence)
             if relayed.isAddressKnown { updates.fill(&writer, limit: retransmitLimit) }
             send(writer, to: relayed.requester)
         }
@@ -233,7 +240,7 @@ extension GossipMachine {
         for index in relayedProbes.indices where !relayedProbes[index].isNacked && relayedProbes[index].nackAt <= time {
             relayedProbes[index].isNacked = true
             var writer = PayloadWriter(limit: settings.maxPayload)
-            writer.response(.nack, sequence: relayedProbes[index].originalSequence)
+            writer.writeResponse(.nack, sequence: relayedProbes[index].originalSequence)
             send(writer, to: relayedProbes[index].requester)
         }
         let moment = time

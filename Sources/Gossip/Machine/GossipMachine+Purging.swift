@@ -33,7 +33,7 @@ extension GossipMachine {
     /// Whether a dead or departed member is about to be purged and is therefore omitted from the cluster view.
     func isHidden(_ slot: Int) -> Bool {
         let entry = table.entries[slot]
-        return slot > 0 && !entry.isLive && time - entry.since >= settings.deadRetention - hiddenPeriod
+        return slot > 0 && !entry.isLive && time - entry.stateChangedAt >= settings.deadRetention - hiddenPeriod
     }
 
     /// Whether a record says that a member left so long ago that it is about to be purged from the member table.

@@ -13,15 +13,15 @@ extension GossipMachine {
         let members = table.live.map { table.entries[$0] }
         let hasRecentLoad = members.contains { $0.lastLoadReportAt.map { time - $0 < Self.unreachableAfter } ?? false }
         let isUnknown = members.contains {
-            $0.lastLoadReportAt == nil && ($0.lastPacketAt == nil || time - $0.since < Self.unreachableAfter)
+            $0.lastLoadReportAt == nil && ($0.lastPacketAt == nil || time - $0.stateChangedAt < Self.unreachableAfter)
         }
         guard nameConflict == nil, !members.isEmpty, !hasRecentLoad, !isUnknown else {
-            links.unreachableSince = nil
+            linkMonitor.unreachableSince = nil
             if hasRecentLoad { didLogUnreachable = false }
             return
         }
-        let since = links.unreachableSince ?? time
-        links.unreachableSince = since
+        let since = linkMonitor.unreachableSince ?? time
+        linkMonitor.unreachableSince = since
         guard !didLogUnreachable,
             members.allSatisfy({ $0.lastLoadReportAt == nil }) || time - since >= Self.readGracePeriod
         else {

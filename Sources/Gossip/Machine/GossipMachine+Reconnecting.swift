@@ -8,23 +8,23 @@ private struct ReconnectTarget {
 /// Partition recovery: dead members, and seeds without a live member, are pinged round-robin indefinitely.
 extension GossipMachine {
     /// How long members that have left are still pinged, which covers a restart or an upgrade.
-    private static let leftRetryWindow = Duration.seconds(600)
+    private static let departedMemberRetryWindow = Duration.seconds(600)
     /// Members that were alive within this time are retried more often, since they are more likely to return.
-    private static let recentWindow = Duration.seconds(600)
+    private static let recentlyAliveWindow = Duration.seconds(600)
 
     /// Pings one seed or recently live member, and one member that died earlier.
     ///
     /// The two groups rotate separately, so long-dead members do not delay recovery from a partition.
     mutating func reconnectNext() {
         timers.nextReconnectAt = time + settings.reconnectInterval
-        let seedTargets = absentSeeds().map { ReconnectTarget(address: $0, memberSlot: nil) }
+        let seedTargets = seedsWithoutLiveMember().map { ReconnectTarget(address: $0, memberSlot: nil) }
         var recent: [ReconnectTarget] = []
         var others: [ReconnectTarget] = []
         for slot in table.gone where slot > 0 {
             // Departed members are pinged too: one that has restarted cannot find the cluster if all seeds are down.
             let entry = table.entries[slot]
-            guard entry.state == .dead || time - entry.since < Self.leftRetryWindow else { continue }
-            let isRecent = entry.lastLiveAt.map { time - $0 < Self.recentWindow } ?? false
+            guard entry.state == .dead || time - entry.stateChangedAt < Self.departedMemberRetryWindow else { continue }
+            let isRecent = entry.lastLiveAt.map { time - $0 < Self.recentlyAliveWindow } ?? false
             let candidate = ReconnectTarget(address: entry.address, memberSlot: slot)
             if isRecent { recent.append(candidate) } else { others.append(candidate) }
         }
@@ -47,19 +47,19 @@ extension GossipMachine {
     ///
     /// Only TCP reveals why a seed cannot join, since packets sealed with the wrong key are silently dropped.
     private mutating func connectToSeeds(attempt: Int) {
-        let absent = absentSeeds()
+        let absent = seedsWithoutLiveMember()
         guard !absent.isEmpty else { return }
         var record = localRecord
         record.state = .alive
         let count = min(Self.maxConnections, absent.count)
         for candidate in 0..<count {
             let address = absent[(attempt * count + candidate) % absent.count]
-            _ = startTCPProbe(.reconnect, of: record, target: .anyone, at: address)
+            _ = startTCPProbe(.reconnect, of: record, target: .anyNode, at: address)
         }
     }
 
     /// The seeds' addresses at which no live member is known.
-    private func absentSeeds() -> [PeerAddress] {
+    private func seedsWithoutLiveMember() -> [PeerAddress] {
         seeds.remoteAddresses.filter { address in
             !table.live.contains { table.entries[$0].hasAddress(address) }
         }
@@ -74,7 +74,7 @@ extension GossipMachine {
         let candidate = candidates[attempt % candidates.count]
         let round = attempt / candidates.count
         let record = candidate.memberSlot.map { table.entries[$0].record(now: time) }
-        let target = candidate.memberSlot.map { table.entries[$0].pingTarget } ?? .anyone
+        let target = candidate.memberSlot.map { table.entries[$0].pingTarget } ?? .anyNode
         // The addresses rotate in such a way that over time each is tried over both UDP and TCP.
         let address =
             candidate.memberSlot.map { table.entries[$0].address(in: round + round / 4, table.ipVersions) }

@@ -42,7 +42,7 @@ extension GossipMachine {
         if record.identity.epoch > entry.identity.epoch {
             return replaceMember(slot, by: record, isFirstHand: isFirstHand)
         }
-        completeAddresses(slot, by: record)
+        restoreAlternateAddresses(slot, by: record)
         switch record.state {
         case .alive:
             if entry.isLive
@@ -107,7 +107,7 @@ extension GossipMachine {
         let entry = table.entries[slot]
         guard entry.isLive else { return scheduleVerification(record, about: entry) }
         guard record.incarnation >= entry.incarnation else { return }
-        if entry.wasSeen(since: time - settings.probePeriod) {
+        if entry.wasSeen(stateChangedAt: time - settings.probePeriod) {
             // Peers suspect the member, but its packets reach this node. Forward the suspicion so that the member can
             // refute it.
             return notify(slot, of: record)
@@ -130,7 +130,7 @@ extension GossipMachine {
             updateMember(slot, to: record)
             return enqueueUpdate(slot)
         }
-        if entry.wasSeen(since: time - settings.probePeriod) { return notify(slot, of: record) }
+        if entry.wasSeen(stateChangedAt: time - settings.probePeriod) { return notify(slot, of: record) }
         if isTransfer {
             // The transferred state may be old, or from the other side of a partition, so the member gets time to refute.
             accuse(slot, incarnation: record.incarnation, accuser: record.accuser)
@@ -157,7 +157,7 @@ extension GossipMachine {
             isLater || record.incarnation > entry.incarnation
                 || record.incarnation == entry.incarnation && entry.state == .dead
         else { return }
-        verifications.add(record.identity, at: record.address, now: time)
+        livenessChecks.add(record.identity, at: record.address, now: time)
     }
 
     /// Replaces a member's record, updates dependent state and emits the resulting effects.

@@ -13,7 +13,7 @@ extension GossipMachine {
 
     /// How often an update is sent: `retransmitFactor * ceil(log10(N + 1))`.
     var retransmitLimit: Int {
-        settings.retransmitFactor * max(1, Logarithm.decimalCeiling(table.live.count + 2))
+        settings.retransmitFactor * max(1, Logarithm.ceilLog10(table.live.count + 2))
     }
 
     mutating func nextSequence() -> UInt64 {
@@ -87,7 +87,7 @@ extension GossipMachine {
         if table.count > targets.count + 1 {
             for slot in table.sortedSlots where slot > 0 && table.entries[slot].state == .dead { targets.append(slot) }
         }
-        let max = max(settings.maxMesh, 1)
+        let max = max(settings.maxFullMeshMembers, 1)
         guard targets.count > max else { return targets }
         for index in 0..<max { targets.swapAt(index, index + random.below(targets.count - index)) }
         return Array(targets[..<max])
@@ -114,8 +114,8 @@ extension GossipMachine {
     mutating func pickIndirectProbers(except excluded: Int) -> [Int] {
         let drawn = randomLiveSlots(settings.indirectProbes * 3, except: excluded)
         let recently = time - settings.probePeriod * 2
-        let heard = drawn.filter { table.entries[$0].wasSeen(since: recently) }
-        let others = drawn.filter { !table.entries[$0].wasSeen(since: recently) }
+        let heard = drawn.filter { table.entries[$0].wasSeen(stateChangedAt: recently) }
+        let others = drawn.filter { !table.entries[$0].wasSeen(stateChangedAt: recently) }
         return Array((heard + others).prefix(settings.indirectProbes))
     }
 

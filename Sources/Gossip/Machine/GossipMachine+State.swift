@@ -11,8 +11,8 @@ extension GossipMachine {
     ///   - number: The receiver's ``GossipProtocol`` number.
     /// - Returns: The payload.
     mutating func encodeState(_ kind: MessageKind, sections: TransferSections, for number: UInt8) -> [UInt8] {
-        var writer = PayloadWriter(limit: settings.maxTransfer)
-        writer.transferHeader(kind, sections.rawValue)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
+        writer.writeTransferHeader(kind, sections.rawValue)
         writeCertificateDigest(&writer, for: number)
         var isWhole = true
         if sections.contains(.members) {

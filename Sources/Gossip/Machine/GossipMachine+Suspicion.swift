@@ -60,13 +60,13 @@ extension GossipMachine {
             let entry = table.entries[suspicion.memberSlot]
             guard entry.state == .suspect, entry.identity.epoch == suspicion.epoch else { continue }
             var record = entry.record(now: time)
-            if entry.wasSeen(since: time - settings.probePeriod) {
+            if entry.wasSeen(stateChangedAt: time - settings.probePeriod) {
                 record.state = .alive
                 record.accuser = 0
                 updateMember(suspicion.memberSlot, to: record)
             } else {
                 record.state = .dead
-                record.accuser = localHash
+                record.accuser = localNameHash
                 updateMember(suspicion.memberSlot, to: record)
                 enqueueUpdate(suspicion.memberSlot)
             }

@@ -16,7 +16,7 @@ struct GossipTimers: Sendable {
     /// Nil while awaiting the last responses, and after joining.
     var nextJoinAt: Duration?
     /// Whether the last join attempt used a non-seed member, which ends a round of attempts.
-    var didTryMember = false
+    var didTryNonSeedMember = false
     /// The last wake-up time requested from the runner.
     var scheduledWake: Duration?
 }
@@ -63,7 +63,7 @@ extension GossipMachine {
     private mutating func recoverFromStall() {
         probes = []
         relayedProbes = []
-        links.checks = []
+        linkMonitor.checks = []
         for index in suspicions.indices { suspicions[index].startedAt = time }
         rescheduleSuspicions()
         localHealth.recordFailure()
@@ -74,16 +74,16 @@ extension GossipMachine {
         if !probes.isEmpty { expireProbes() }
         if !relayedProbes.isEmpty { expireRelayedProbes() }
         if !suspicions.isEmpty { expireSuspicions() }
-        while let expired = exchanges.takeExpired(now: time) { handleExchangeFailure(expired) }
+        while let expired = exchanges.takeExpired(now: time) { handleTCPFailure(expired) }
         if time >= timers.nextProbeAt { probeNext() }
-        if let due = verifications.nextDue, due <= time { sendVerificationPings() }
+        if let due = livenessChecks.nextDue, due <= time { sendVerificationPings() }
         if let due = timers.nextUpdateRoundAt, due <= time { sendUpdateRound() }
         overrides.expire(wall: wallMilliseconds)
         if time >= timers.nextDigestAt { compareDigests() }
         if time >= timers.nextReconnectAt { reconnectNext() }
         if let due = timers.nextJoinAt, due <= time { contactNextSeeds() }
         if let due = connectivity.dueAt, due <= time { advanceConnectivityChecks() }
-        if let due = peerResolver.dueAt, due <= time { advanceLookups() }
+        if let due = peerResolver.nextStepAt, due <= time { advanceLookups() }
     }
 
     private mutating func scheduleUpdates() {
@@ -103,10 +103,10 @@ extension GossipMachine {
         for probe in probes { next = min(next, probe.deadline) }
         for relayed in relayedProbes { next = min(next, relayed.isNacked ? relayed.deadline : relayed.nackAt) }
         for suspicion in suspicions { next = min(next, suspicion.deadline) }
-        if let due = verifications.nextDue { next = min(next, due) }
+        if let due = livenessChecks.nextDue { next = min(next, due) }
         if let due = exchanges.nextDeadline { next = min(next, due) }
         if let due = connectivity.dueAt { next = min(next, due) }
-        if let due = peerResolver.dueAt { next = min(next, due) }
+        if let due = peerResolver.nextStepAt { next = min(next, due) }
         if let change = overrides.nextExpiryAt {
             next = min(
                 next,
@@ -138,10 +138,10 @@ extension GossipMachine {
                     otherAddresses: entry.alternateAddresses,
                     metadata: entry.metadata,
                     isTCPOnly: entry.isTCPOnly,
-                    isPartitioned: links.partitionedMembers.contains(entry.identity),
+                    isPartitioned: linkMonitor.partitionedMembers.contains(entry.identity),
                     linkFailures: entry.isLive ? LinkFailure.allCases.filter(entry.link.isBlocked) : [],
                     protocolNumber: entry.protocolNumber,
-                    goneSince: entry.isLive ? nil : entry.since
+                    goneSince: entry.isLive ? nil : entry.stateChangedAt
                 )
             )
         }

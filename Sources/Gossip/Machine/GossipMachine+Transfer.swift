@@ -45,7 +45,7 @@ extension GossipMachine {
     }
 
     /// Sends a request over TCP and returns the exchange ID, or nil if too many are in progress.
-    mutating func openExchange(_ purpose: PendingExchanges.Purpose, to address: PeerAddress, request: [UInt8])
+    mutating func sendTCPRequest(_ purpose: PendingTCPRequests.Purpose, to address: PeerAddress, request: [UInt8])
         -> UInt64?
     {
         let deadline = time + settings.exchangeTimeout * Self.exchangeTimeoutFactor
@@ -57,7 +57,7 @@ extension GossipMachine {
     /// Compares digests with a random member, after regular housekeeping such as forgetting members.
     mutating func compareDigests() {
         timers.nextDigestAt = time + settings.digestInterval
-        for slot in table.gone where slot > 0 && time - table.entries[slot].since > settings.deadRetention {
+        for slot in table.gone where slot > 0 && time - table.entries[slot].stateChangedAt > settings.deadRetention {
             purgeMember(slot)
         }
         reclaimNameIfFree()
@@ -70,7 +70,7 @@ extension GossipMachine {
             // Neither updates nor digests reach the member over UDP, so it gets the whole state.
             guard !exchanges.contains(.sync) else { return }
             let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
-            _ = openExchange(.sync, to: table.entries[slot].address, request: request)
+            _ = sendTCPRequest(.sync, to: table.entries[slot].address, request: request)
             return
         }
         var writer = PayloadWriter(limit: settings.maxPayload)
@@ -86,7 +86,7 @@ extension GossipMachine {
     /// Returns whether a live member's digest differs from the local one.
     ///
     /// A persistent mismatch starts a state transfer.
-    mutating func compare(_ theirs: Digest, of sender: MemberIdentity) -> Bool {
+    mutating func handlePeerDigest(_ theirs: Digest, of sender: MemberIdentity) -> Bool {
         guard let slot = table.slot(of: sender.name), table.entries[slot].isLive,
             table.entries[slot].identity == sender
         else { return false }
@@ -102,17 +102,18 @@ extension GossipMachine {
         )
         if !sections.isEmpty, !exchanges.contains(.sync) {
             let request = encodeState(.stateRequest, sections: sections, for: supportedProtocol(by: slot))
-            _ = openExchange(.sync, to: table.entries[slot].address, request: request)
+            _ = sendTCPRequest(.sync, to: table.entries[slot].address, request: request)
         }
         return mine != theirs
     }
 
     /// Exchanges the whole state with a member that has come back: it may know what this node missed.
     mutating func synchronize(with slot: Int) {
-        guard lifecycle == .running, isJoined, slot > 0, !exchanges.contains(.sync), antiEntropy.mayTransfer(now: time)
+        guard lifecycle == .running, isJoined, slot > 0, !exchanges.contains(.sync),
+            antiEntropy.tryStartTransfer(now: time)
         else { return }
         let request = encodeState(.stateRequest, sections: .all, for: supportedProtocol(by: slot))
-        _ = openExchange(.sync, to: table.entries[slot].address, request: request)
+        _ = sendTCPRequest(.sync, to: table.entries[slot].address, request: request)
     }
 
     /// Returns the response to a TCP request, or nil if the request is invalid.
@@ -143,9 +144,9 @@ extension GossipMachine {
         if !content.nameRequests.isEmpty { return lookupResponse(content.nameRequests, by: lookUp) }
         if let question = content.certificateRequest { return certificateResponse(certificates(question)) }
         guard let target = content.streamPing else { return nil }
-        var writer = PayloadWriter(limit: settings.maxTransfer)
-        if target == .anyone || target == Ping.Target(nameHash: localHash, epoch: localIdentity.epoch) {
-            let mark = writer.begin(.streamAck)
+        var writer = PayloadWriter(limit: settings.maxTransferBytes)
+        if target == .anyNode || target == Ping.Target(nameHash: localNameHash, epoch: localIdentity.epoch) {
+            let mark = writer.beginMessage(.streamAck)
             writer.end(mark)
         }
         writer.member(localRecord)
@@ -159,14 +160,14 @@ extension GossipMachine {
         return writer.bytes
     }
 
-    mutating func endExchange(_ id: UInt64, response: [UInt8]?, sender: MemberIdentity?) {
+    mutating func handleTCPResult(_ id: UInt64, response: [UInt8]?, sender: MemberIdentity?) {
         guard let pending = exchanges.close(id), lifecycle == .running else { return }
-        guard let response, let sender else { return handleExchangeFailure(pending) }
+        guard let response, let sender else { return handleTCPFailure(pending) }
         seeds.record(pending.address, isLocal: sender == localIdentity)
-        guard sender != localIdentity else { return handleExchangeFailure(pending) }
+        guard sender != localIdentity else { return handleTCPFailure(pending) }
         guard let content = merge(response, from: sender), !content.isMalformed else {
             log(.malformed(sender: sender))
-            return handleExchangeFailure(pending)
+            return handleTCPFailure(pending)
         }
         switch pending.purpose {
         case .join:
@@ -183,7 +184,7 @@ extension GossipMachine {
             let isAlive = entry.isLive && entry.identity == sender && entry.identity.epoch == epoch
             finishTCPProbe(id, slot: slot, isAlive: isAlive)
         case .connectivityProbe(let name):
-            connectivity.check?.finishTCPProbe(to: name, passes: HashMixer.hash(sender.name) == name)
+            connectivity.check?.finishTCPProbe(to: name, succeeded: HashMixer.hash(sender.name) == name)
         case .surveyPoll(let name): connectivity.survey?.receive(content.connectivityResponse, of: name, now: time)
         case .peerLookup(let name, let search):
             peerResolver.receive(content.nameResponses, of: name, in: search, now: time)
@@ -193,14 +194,14 @@ extension GossipMachine {
         }
     }
 
-    mutating func handleExchangeFailure(_ pending: PendingExchanges.Pending) {
+    mutating func handleTCPFailure(_ pending: PendingTCPRequests.Pending) {
         switch pending.purpose {
         case .join: endJoinRound()
         case .probe(let slot, _): finishTCPProbe(pending.id, slot: slot, isAlive: false)
         case .sync:
             antiEntropy.transferFailed()
             requeueOverrides()
-        case .connectivityProbe(let name): connectivity.check?.finishTCPProbe(to: name, passes: false)
+        case .connectivityProbe(let name): connectivity.check?.finishTCPProbe(to: name, succeeded: false)
         case .surveyPoll(let name): connectivity.survey?.receive(nil, of: name, now: time)
         case .peerLookup(let name, let search): peerResolver.receive([:], of: name, in: search, now: time)
         case .certificates(let name): effects.append(.certificates(nil, of: name))
@@ -214,20 +215,22 @@ extension GossipMachine {
         guard var reader = PayloadReader(payload) else { return nil }
         var content = TransferContents()
         mergedChanges = MergedChanges()
-        while let kind = reader.next() {
+        while let kind = reader.nextMessageKind() {
             guard let kind = MessageKind(rawValue: kind) else { continue }
             switch kind {
             case .stateRequest, .stateResponse:
-                let sections = reader.byte().map(TransferSections.init(rawValue:))
+                let sections = reader.readByte().map(TransferSections.init(rawValue:))
                 if kind == .stateRequest { content.requestedSections = sections } else { content.isResponse = true }
-                content.protocolNumber = max(reader.byte() ?? 0, GossipProtocol.first)
+                content.protocolNumber = max(reader.readByte() ?? 0, GossipProtocol.first)
             case .streamPing: content.streamPing = reader.target()
             case .pathRequest: content.connectivityRequest = reader.connectivityRequest()
             case .pathResponse: content.connectivityResponse = reader.connectivityResponse()
-            case .nameRequest: if let question = reader.lookupQuestion() { content.nameRequests.append(question) }
+            case .nameRequest: if let question = reader.readLookupQuestion() { content.nameRequests.append(question) }
             case .nameResponse:
-                if let question = reader.lookupQuestion() { content.nameResponses[question] = reader.lookupResult() }
-            case .certificateDigest: receiveCertificateDigest(reader.fixed64(), of: sender)
+                if let question = reader.readLookupQuestion() {
+                    content.nameResponses[question] = reader.readLookupResult()
+                }
+            case .certificateDigest: receiveCertificateDigest(reader.readFixed64(), of: sender)
             case .certificateRequest: content.certificateRequest = reader.body
             case .certificateResponse: content.certificates = reader.body
             case .member:

@@ -14,7 +14,7 @@ extension LinkFailure {
 /// Which kinds of traffic get through to a member.
 struct LinkState: Sendable {
     /// When the link is checked again.
-    var dueAt = Duration.zero
+    var nextCheckAt = Duration.zero
     private var consecutiveFailures: [LinkFailure: Int] = [:]
 
     /// Whether any kind of traffic failed in the last check.
@@ -29,9 +29,9 @@ struct LinkState: Sendable {
     }
 
     /// Records whether this type of traffic got through.
-    mutating func record(_ failure: LinkFailure, passes: Bool) {
+    mutating func record(_ failure: LinkFailure, succeeded: Bool) {
         consecutiveFailures[failure] =
-            passes ? nil : min(consecutiveFailures[failure, default: 0] + 1, failure.failureThreshold)
+            succeeded ? nil : min(consecutiveFailures[failure, default: 0] + 1, failure.failureThreshold)
     }
 }
 
@@ -42,7 +42,7 @@ struct LinkCheck: Sendable {
     /// When the packets were sent.
     var startedAt: Duration
     /// The sequence number of the full-size ping.
-    var fullPingSequence: UInt64
+    var fullSizePingSequence: UInt64
     /// The sequence number of the small ping, if one was sent.
     var smallPingSequence: UInt64?
     /// The acknowledged sequence numbers.
@@ -51,18 +51,18 @@ struct LinkCheck: Sendable {
     /// flight.
     var exchangeID: UInt64?
     /// Whether the TCP probe succeeded, or nil if not yet known.
-    var isTCPAcked: Bool?
+    var didTCPProbeSucceed: Bool?
 
     /// The timeout for UDP acks.
     private static let packetTimeout = Duration.seconds(1)
 
-    var isFullAcked: Bool { ackedSequences.contains(fullPingSequence) }
+    var isFullSizePingAcked: Bool { ackedSequences.contains(fullSizePingSequence) }
     /// Whether the small packet was acknowledged; nil when there is none.
-    var isSmallAcked: Bool? { smallPingSequence.map(ackedSequences.contains) }
+    var isSmallPingAcked: Bool? { smallPingSequence.map(ackedSequences.contains) }
 
     /// Whether all UDP and TCP probes of this check have completed or timed out.
     func isFinished(at now: Duration, within timeout: Duration) -> Bool {
-        let arePacketsOver = isFullAcked && isSmallAcked ?? true || now - startedAt >= Self.packetTimeout
+        let arePacketsOver = isFullSizePingAcked && isSmallPingAcked ?? true || now - startedAt >= Self.packetTimeout
         return arePacketsOver && exchangeID == nil || now - startedAt >= timeout
     }
 }
@@ -81,13 +81,13 @@ struct LinkMonitor: Sendable {
     private static let maxAddressProbes = 64
     var checks: [LinkCheck] = []
     /// When the last check started.
-    var checkedAt: Duration?
+    var lastCheckStartedAt: Duration?
     /// Ongoing failures that have been logged, each with the member that it was logged for.
     var loggedFailures: [LinkFailure: MemberIdentity] = [:]
     /// Members that have been logged as partitioned from this node.
     var partitionedMembers: Set<MemberIdentity> = []
     /// When a member last reported that it cannot connect to this node.
-    var tcpBlockedAt: Duration?
+    var tcpBlockedReportedAt: Duration?
     /// When unsolicited packets stopped reaching this node, though replies still do.
     var unreachableSince: Duration?
     /// The most recent pings to members' alternate addresses.

@@ -17,7 +17,7 @@ struct MemberEntry: Sendable {
     var protocolNumber: UInt8?
     var isTCPOnly = false
     /// When the member entered its current state.
-    var since: Duration
+    var stateChangedAt: Duration
     /// The hash of the accuser's name, while suspect or dead.
     var accuserHash: UInt64 = 0
     /// When the last UDP packet or TCP response arrived from the member.
@@ -60,7 +60,7 @@ struct MemberEntry: Sendable {
         advertisedAddress = record.address
         metadata = record.metadata
         accuserHash = record.accuser
-        since = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
+        stateChangedAt = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
         use(addressesOf: record, versions: versions)
     }
 
@@ -76,20 +76,20 @@ struct MemberEntry: Sendable {
             alternateAddresses: hasAllAddresses ? alternateAddresses : nil,
             metadata: metadata,
             accuser: state == .suspect || state == .dead ? accuserHash : 0,
-            ageSeconds: state.isLive ? 0 : (now - since).wholeMilliseconds / 1_000
+            ageSeconds: state.isLive ? 0 : (now - stateChangedAt).wholeMilliseconds / 1_000
         )
     }
 
     var pingTarget: Ping.Target { Ping.Target(nameHash: nameHash, epoch: identity.epoch) }
 
     /// Whether the member was seen over UDP or TCP at or after the given time.
-    func wasSeen(since moment: Duration) -> Bool {
+    func wasSeen(stateChangedAt moment: Duration) -> Bool {
         guard let lastSeenAt else { return false }
         return lastSeenAt >= moment
     }
 
     /// Whether a direct UDP packet arrived from the member at or after the given time.
-    func wasSeenOverUDP(since moment: Duration) -> Bool {
+    func wasSeenOverUDP(stateChangedAt moment: Duration) -> Bool {
         guard let lastPacketAt else { return false }
         return lastPacketAt >= moment
     }

@@ -40,7 +40,7 @@ struct MemberTable: Sendable {
         entries = [MemberEntry(local, now: .zero, versions: ipVersions)]
         entries[0].protocolNumber = GossipProtocol.current
         slotsByName = [local.identity.name: 0]
-        refresh(0)
+        updateDigestAndLiveSet(0)
     }
 
     /// The number of known members, including this node.
@@ -80,7 +80,7 @@ struct MemberTable: Sendable {
         }
         slotsByName[record.identity.name] = slot
         sortedSlots.insert(slot, at: position(of: record.identity.name))
-        refresh(slot)
+        updateDigestAndLiveSet(slot)
         return slot
     }
 
@@ -99,12 +99,13 @@ struct MemberTable: Sendable {
             entries[slot].metadata = record.metadata
             entries[slot].accuserHash = record.accuser
             if old.state != record.state {
-                entries[slot].since = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
+                entries[slot].stateChangedAt =
+                    record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
                 entries[slot].state = record.state
             }
             if !record.state.isLive { entries[slot].isTCPOnly = false }
         }
-        refresh(slot)
+        updateDigestAndLiveSet(slot)
     }
 
     /// Removes a member other than this node.
@@ -125,10 +126,10 @@ struct MemberTable: Sendable {
     var gone: [Int] { sortedSlots.filter { !entries[$0].isLive } }
 
     /// The member that has been dead or gone for longest.
-    var longestGoneSlot: Int? { gone.filter { $0 > 0 }.min { entries[$0].since < entries[$1].since } }
+    var longestGoneSlot: Int? { gone.filter { $0 > 0 }.min { entries[$0].stateChangedAt < entries[$1].stateChangedAt } }
 
     /// Updates the digest and the list of live members.
-    private mutating func refresh(_ slot: Int) {
+    private mutating func updateDigestAndLiveSet(_ slot: Int) {
         let entry = entries[slot]
         let phase: UInt64 = entry.state == .dead ? 1 : entry.state == .left ? 2 : 0
         var part = HashMixer.combine(entry.nameHash, entry.identity.epoch)

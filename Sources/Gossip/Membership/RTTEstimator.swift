@@ -1,14 +1,14 @@
 /// Derives the ack timeout from the round-trip times of recent direct probes.
 struct RTTEstimator: Sendable {
     private static let capacity = 100
-    private let range: ClosedRange<Duration>
+    private let timeoutRange: ClosedRange<Duration>
     private var samples: [Duration] = []
     private var nextSampleIndex = 0
     private var cachedTimeout: Duration?
 
     /// Creates an estimator whose timeout is clamped to `range`.
-    init(range: ClosedRange<Duration>) {
-        self.range = range
+    init(timeoutRange: ClosedRange<Duration>) {
+        self.timeoutRange = timeoutRange
     }
 
     mutating func record(_ sample: Duration) {
@@ -27,7 +27,7 @@ struct RTTEstimator: Sendable {
     /// With 100 samples, the 99th percentile is the second largest.
     mutating func timeout() -> Duration {
         if let cachedTimeout { return cachedTimeout }
-        guard !samples.isEmpty else { return range.upperBound }
+        guard !samples.isEmpty else { return timeoutRange.upperBound }
         var first = Duration.zero
         var second = Duration.zero
         for sample in samples {
@@ -39,7 +39,7 @@ struct RTTEstimator: Sendable {
             }
         }
         let percentile = samples.count < Self.capacity ? first : second
-        let timeout = Swift.min(range.upperBound, Swift.max(range.lowerBound, percentile * 3))
+        let timeout = Swift.min(timeoutRange.upperBound, Swift.max(timeoutRange.lowerBound, percentile * 3))
         cachedTimeout = timeout
         return timeout
     }

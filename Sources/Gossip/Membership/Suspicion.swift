@@ -36,7 +36,7 @@ struct Suspicion: Sendable {
     /// is the minimum. The timeout is measured from the first accusation.
     static func timeout(confirmations: Int, requiredCount: Int, range: ClosedRange<Duration>) -> Duration {
         guard requiredCount > 0 else { return range.lowerBound }
-        let share = Logarithm.binary(confirmations + 1) / Logarithm.binary(requiredCount + 1)
+        let share = Logarithm.log2(confirmations + 1) / Logarithm.log2(requiredCount + 1)
         return max(range.lowerBound, range.upperBound - (range.upperBound - range.lowerBound) * share)
     }
 }

@@ -78,12 +78,12 @@ package struct BackendOverride: Sendable, Hashable {
     }
 
     /// Milliseconds until expiry, or nil if only an operator or the backend's removal ends the override.
-    package func timeLeft(wall: UInt64) -> UInt64? {
+    package func remainingMilliseconds(wall: UInt64) -> UInt64? {
         isPermanent ? nil : expiry.map { $0 > wall ? $0 - wall : 0 }
     }
 
     /// Whether this override replaces `other`, which is for the same backend and property.
-    package func wins(over other: BackendOverride) -> Bool {
+    package func supersedes(over other: BackendOverride) -> Bool {
         time == other.time ? origin > other.origin : time > other.time
     }
 
@@ -112,7 +112,7 @@ extension BackendOverride {
         }
     }
 
-    package var code: WireValue {
+    package var wireValue: WireValue {
         guard kind == .addition else { return WireValue(tag: subject.property.rawValue, number: value) }
         return value == Self.removed ? WireValue(tag: 1, number: 1) : WireValue(tag: 0, number: value)
     }
@@ -122,21 +122,21 @@ extension BackendOverride {
     /// Returns nil if only a newer release supports it.
     package init?(
         _ kind: Kind,
-        _ code: WireValue,
+        _ wireValue: WireValue,
         pool: String,
         backend: String,
         time: HybridTime,
         origin: String,
         expiry: UInt64?
     ) {
-        var (property, value) = (Property.presence, code.number)
-        switch (kind, code.tag) {
+        var (property, value) = (Property.presence, wireValue.number)
+        switch (kind, wireValue.tag) {
         case (.override, let tag):
             guard let known = Property(rawValue: tag), known.kind == .override else { return nil }
             property = known
-        case (.addition, 0): guard code.number ?? 0 <= Self.maxWeight else { return nil }
+        case (.addition, 0): guard wireValue.number ?? 0 <= Self.maxWeight else { return nil }
         case (.addition, 1):
-            guard code.number == 1 else { return nil }
+            guard wireValue.number == 1 else { return nil }
             value = Self.removed
         case (.addition, _): return nil
         }

@@ -4,23 +4,23 @@
 /// advance the others.
 struct HybridClock: Sendable {
     /// How far a remote timestamp may be ahead of the local wall clock, in milliseconds.
-    static let maxSkew: UInt64 = 3_600_000
-    private var last = HybridTime(milliseconds: 0)
+    static let maxSkewMilliseconds: UInt64 = 3_600_000
+    private var latestTimestamp = HybridTime(milliseconds: 0)
 
     /// Returns a timestamp later than all previous ones and than `earlier`, if given.
     mutating func next(wall: UInt64, after earlier: HybridTime?) -> HybridTime {
-        let floor = HybridTime(milliseconds: min(wall, PayloadFormat.maxMilliseconds))
-        let timestamp = max(floor, Self.successor(of: last))
+        let floor = HybridTime(milliseconds: min(wall, PayloadFormat.maxTimestampMilliseconds))
+        let timestamp = max(floor, Self.successor(of: latestTimestamp))
         // The new override must win over an earlier one with a timestamp far ahead, without moving the clock there.
         if let earlier, earlier >= timestamp { return Self.successor(of: earlier) }
-        last = timestamp
+        latestTimestamp = timestamp
         return timestamp
     }
 
     /// Advances the clock to a remote timestamp, or returns false if that is too far ahead.
     mutating func observe(_ timestamp: HybridTime, wall: UInt64) -> Bool {
-        guard timestamp.milliseconds <= wall &+ Self.maxSkew else { return false }
-        last = max(last, timestamp)
+        guard timestamp.milliseconds <= wall &+ Self.maxSkewMilliseconds else { return false }
+        latestTimestamp = max(latestTimestamp, timestamp)
         return true
     }
 

@@ -27,7 +27,7 @@ struct OverrideStore: Sendable {
     /// Whether the active overrides may have changed since they were last published.
     private var needsPublish = true
     /// Whether the files on disk may differ from ``all``.
-    private var isUnsaved = false
+    private var hasUnsavedChanges = false
 
     /// Creates a store for up to `max` overrides of each kind, keeping inactive ones for `retention` milliseconds.
     init(maxCount: Int, retention: UInt64) {
@@ -49,7 +49,7 @@ struct OverrideStore: Sendable {
     mutating func store(_ backendOverride: BackendOverride, wall: UInt64, isRestored: Bool = false) -> Outcome {
         let index = index(of: backendOverride.subject)
         if index < all.count, all[index].subject == backendOverride.subject {
-            guard backendOverride.wins(over: all[index]) else { return .duplicateOrStale }
+            guard backendOverride.supersedes(over: all[index]) else { return .duplicateOrStale }
             digests[backendOverride.kind, default: 0] &-= all[index].hash
             all[index] = backendOverride
         } else {
@@ -63,23 +63,23 @@ struct OverrideStore: Sendable {
         digests[backendOverride.kind, default: 0] &+= backendOverride.hash
         scheduleExpiry(backendOverride, wall: wall)
         needsPublish = true
-        if !isRestored { isUnsaved = true }
+        if !isRestored { hasUnsavedChanges = true }
         return .stored
     }
 
     /// Purges inactive overrides whose retention period has passed.
     mutating func expire(wall: UInt64) {
         // The wall clock was set back, so overrides that had expired may be active again.
-        let hasGoneBack = wall < lastExpiryCheck
+        let didClockMoveBack = wall < lastExpiryCheck
         lastExpiryCheck = wall
-        guard hasGoneBack || nextExpiryAt.map({ $0 <= wall }) ?? false else { return }
+        guard didClockMoveBack || nextExpiryAt.map({ $0 <= wall }) ?? false else { return }
         nextExpiryAt = nil
         needsPublish = true
         var rest: [BackendOverride] = []
         for backendOverride in all {
             if let end = purgeTime(of: backendOverride), end <= wall {
                 digests[backendOverride.kind, default: 0] &-= backendOverride.hash
-                isUnsaved = true
+                hasUnsavedChanges = true
             } else {
                 rest.append(backendOverride)
                 scheduleExpiry(backendOverride, wall: wall)
@@ -89,7 +89,7 @@ struct OverrideStore: Sendable {
     }
 
     /// Returns the active overrides if they have changed since the last call.
-    mutating func takeActive(wall: UInt64) -> [BackendOverride]? {
+    mutating func takeActiveIfChanged(wall: UInt64) -> [BackendOverride]? {
         guard needsPublish else { return nil }
         needsPublish = false
         let now = all.filter { !$0.isInactive(wall: wall) }
@@ -100,13 +100,13 @@ struct OverrideStore: Sendable {
 
     /// Returns all overrides if there are unsaved changes, and marks them as saved.
     mutating func takeUnsaved() -> [BackendOverride]? {
-        guard isUnsaved else { return nil }
-        isUnsaved = false
+        guard hasUnsavedChanges else { return nil }
+        hasUnsavedChanges = false
         return all
     }
 
     /// Forces the override files to be rewritten.
-    mutating func markUnsaved() { isUnsaved = true }
+    mutating func markUnsaved() { hasUnsavedChanges = true }
 
     /// When an override is purged: one retention period after it is cleared or expires.
     private func purgeTime(of backendOverride: BackendOverride) -> UInt64? {

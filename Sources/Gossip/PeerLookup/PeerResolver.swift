@@ -6,7 +6,7 @@ struct PeerResolver: Sendable {
     /// The number of members queried concurrently.
     static let concurrentMembers = 3
     /// The maximum number of members queried for one name.
-    private static let maxMembers = 9
+    private static let maxMembersPerName = 9
     /// The maximum number of names per request.
     private static let maxQuestions = 1_024
     /// How long names are collected before the first member is asked.
@@ -24,9 +24,9 @@ struct PeerResolver: Sendable {
     /// The queried members that have not responded yet.
     private var pendingMembers: Set<UInt64> = []
     /// The ID of the current batch of lookups, used to recognize late answers to earlier batches.
-    private(set) var searchID = 0
+    private(set) var batchID = 0
     /// When the resolver next queries members, or nil if it is idle or only waiting for answers.
-    private(set) var dueAt: Duration?
+    private(set) var nextStepAt: Duration?
 
     var questions: [PeerLookupResult.Question] { activeLookups.map(\.question) }
 
@@ -36,7 +36,7 @@ struct PeerResolver: Sendable {
             return
         }
         queuedQuestions.append(question)
-        if dueAt == nil { dueAt = now + Self.batchDelay }
+        if nextStepAt == nil { nextStepAt = now + Self.batchDelay }
     }
 
     /// Removes the answered DNS questions, and starts the next batch if none remain.
@@ -49,21 +49,21 @@ struct PeerResolver: Sendable {
             activeLookups = queuedQuestions.prefix(Self.maxQuestions).map { ($0, nil) }
             queuedQuestions.removeFirst(activeLookups.count)
             (queriedMembers, pendingMembers) = ([], [])
-            searchID += 1
+            batchID += 1
         }
-        dueAt = nil
+        nextStepAt = nil
         return found
     }
 
     func canQuery(_ member: UInt64) -> Bool {
-        queriedMembers.count < Self.maxMembers && !queriedMembers.contains(member)
+        queriedMembers.count < Self.maxMembersPerName && !queriedMembers.contains(member)
     }
 
     /// Records that a member was queried for the current batch of lookups.
     mutating func markQueried(_ member: UInt64, now: Duration) {
         queriedMembers.insert(member)
         pendingMembers.insert(member)
-        dueAt = now + Self.timeout
+        nextStepAt = now + Self.timeout
     }
 
     /// Records a member's answers to a batch of lookups.
@@ -72,26 +72,26 @@ struct PeerResolver: Sendable {
     mutating func receive(
         _ lists: [PeerLookupResult.Question: PeerLookupResult],
         of member: UInt64,
-        in searchID: Int,
+        in batchID: Int,
         now: Duration
     ) {
-        guard searchID == self.searchID, pendingMembers.remove(member) != nil else { return }
+        guard batchID == self.batchID, pendingMembers.remove(member) != nil else { return }
         for index in activeLookups.indices {
             guard let list = lists[activeLookups[index].question] else { continue }
             if activeLookups[index].best.map({ list.age < $0.age }) ?? true { activeLookups[index].best = list }
         }
         // After the timeout, any late answer triggers the next step.
-        if pendingMembers.isEmpty || dueAt == nil { dueAt = now }
+        if pendingMembers.isEmpty || nextStepAt == nil { nextStepAt = now }
     }
 
     /// Ends the current batch of lookups once no member is left to query and no answer is pending.
     ///
     /// - Returns: The unanswered DNS questions.
-    mutating func abandonSearch(now: Duration) -> [PeerLookupResult.Question] {
+    mutating func abandonBatch(now: Duration) -> [PeerLookupResult.Question] {
         guard pendingMembers.isEmpty else { return [] }
         let questions = questions
         activeLookups = []
-        dueAt = queuedQuestions.isEmpty ? nil : now
+        nextStepAt = queuedQuestions.isEmpty ? nil : now
         return questions
     }
 }

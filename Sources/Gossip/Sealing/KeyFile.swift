@@ -17,7 +17,7 @@ package enum KeyFile {
         var failures: [KeyFileError.Issue] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
             let number = index + 1
-            switch key(of: line) {
+            switch parseKey(of: line) {
             case .success(nil):
                 continue
             case .failure(let problem):
@@ -41,7 +41,7 @@ package enum KeyFile {
     }
 
     /// Parses the cluster key on one line of the file, yielding nil for a blank or comment line.
-    private static func key(of line: ArraySlice<UInt8>) -> Result<ClusterKey?, KeyFileError.Problem> {
+    private static func parseKey(of line: ArraySlice<UInt8>) -> Result<ClusterKey?, KeyFileError.Problem> {
         let content = line.prefix { $0 != UInt8(ascii: "#") }
         let start = content.drop { isBlank($0) }
         let blanks = start.reversed().prefix { isBlank($0) }.count

@@ -28,7 +28,7 @@ package struct PacketOpener: Sendable {
 
     private var localIdentity: MemberIdentity
     private let context: SealContext
-    private let maxFrame: Int
+    private let maxFrameSize: Int
     private var security: ClusterSecurity
     private var senders: SenderTable
     /// The arrival time of the packet being opened, or nil if it is not checked.
@@ -47,7 +47,7 @@ package struct PacketOpener: Sendable {
     ) {
         self.localIdentity = localIdentity
         self.context = SealContext(cluster: cluster)
-        self.maxFrame = PacketSealer.maxFrame(maxTransfer: maxTransfer)
+        self.maxFrameSize = PacketSealer.maxFrameSize(maxTransfer: maxTransfer)
         self.security = security
         self.senders = SenderTable(maxSize: maxSenders)
     }
@@ -69,7 +69,7 @@ package struct PacketOpener: Sendable {
     ///
     /// If `now` is given, a packet that arrives long after newer ones is rejected as a replay.
     package mutating func openPacket(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult {
-        guard bytes.count <= PacketSealer.maxPacket else { return .dropped(.oversized) }
+        guard bytes.count <= PacketSealer.maxPacketSize else { return .dropped(.oversized) }
         self.now = now
         defer { self.now = nil }
         return open(bytes, as: .packet, respondingTo: nil)
@@ -79,13 +79,13 @@ package struct PacketOpener: Sendable {
     ///
     /// The response must be bound to the returned message ID.
     package mutating func openRequest(_ bytes: [UInt8]) -> PacketOpenResult {
-        guard bytes.count <= maxFrame else { return .dropped(.oversized) }
+        guard bytes.count <= maxFrameSize else { return .dropped(.oversized) }
         return open(bytes, as: .request, respondingTo: nil)
     }
 
     /// Opens a response frame, given without its length prefix, which must be bound to `request`.
     package mutating func openResponse(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
-        guard bytes.count <= maxFrame else { return .dropped(.oversized) }
+        guard bytes.count <= maxFrameSize else { return .dropped(.oversized) }
         return open(bytes, as: .response, respondingTo: request)
     }
 
@@ -94,7 +94,7 @@ package struct PacketOpener: Sendable {
     /// `bytes` is the whole frame or at least ``SealHeader/maxSize`` bytes. A response must be bound to `request`.
     ///
     /// - Returns: The reason to drop the frame, or nil if it may be valid.
-    package func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?)
+    package func validateFrameHeader(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?)
         -> PacketDropReason?
     {
         do throws(PacketDropReason) {

@@ -5,15 +5,15 @@ import Cryptography
 /// The counters begin at 0 with each epoch and continue when the keys change, so no nonce is ever used twice with one key.
 package struct PacketSealer: Sendable {
     /// The maximum UDP packet size, which with its headers fits the minimum IPv6 MTU of 1,280 bytes.
-    package static let maxPacket = 1_200
+    package static let maxPacketSize = 1_200
 
     private var localIdentity: MemberIdentity
     private let context: SealContext
-    private let maxFrame: Int
+    private let maxFrameSize: Int
     private var security: ClusterSecurity
     private var key: SymmetricKey?
     /// The next nonce counter for each ``SealKind``.
-    private var counters = [UInt64](repeating: 0, count: SealKind.allCases.count)
+    private var nonceCounters = [UInt64](repeating: 0, count: SealKind.allCases.count)
 
     /// Creates a sealer for TCP payloads of up to `maxTransfer` bytes.
     ///
@@ -21,19 +21,19 @@ package struct PacketSealer: Sendable {
     package init(localIdentity: MemberIdentity, cluster: String, security: ClusterSecurity, maxTransfer: Int) {
         self.localIdentity = localIdentity
         self.context = SealContext(cluster: cluster)
-        self.maxFrame = Self.maxFrame(maxTransfer: maxTransfer)
+        self.maxFrameSize = Self.maxFrameSize(maxTransfer: maxTransfer)
         self.security = security
         self.key = Self.deriveKey(security, localIdentity)
     }
 
     /// The maximum frame size in bytes, excluding the length prefix.
-    package static func maxFrame(maxTransfer: Int) -> Int {
+    package static func maxFrameSize(maxTransfer: Int) -> Int {
         maxTransfer + SealHeader.maxSize + SealHeader.tagSize
     }
 
     /// The maximum UDP payload size for a node with this name.
     package static func maxPayload(name: String) -> Int {
-        maxPacket - SealHeader.size(name: name) - SealHeader.tagSize
+        maxPacketSize - SealHeader.size(name: name) - SealHeader.tagSize
     }
 
     /// The ID of the sealing key, or nil in insecure mode.
@@ -44,7 +44,7 @@ package struct PacketSealer: Sendable {
         guard local != self.localIdentity else { return }
         self.localIdentity = local
         key = Self.deriveKey(security, local)
-        counters = [UInt64](repeating: 0, count: counters.count)
+        nonceCounters = [UInt64](repeating: 0, count: nonceCounters.count)
     }
 
     /// Replaces the cluster keys without resetting the nonce counters.
@@ -79,12 +79,12 @@ package struct PacketSealer: Sendable {
         _ kind: SealKind,
         respondingTo request: SealedMessageID?
     ) -> (bytes: [UInt8], counter: UInt64)? {
-        let maxSize = kind == .packet ? Self.maxPacket : maxFrame
-        let counter = counters[Int(kind.rawValue)]
+        let maxSize = kind == .packet ? Self.maxPacketSize : maxFrameSize
+        let counter = nonceCounters[Int(kind.rawValue)]
         guard (1...255).contains(localIdentity.name.utf8.count), counter < .max,
             payload.count <= maxSize - SealHeader.size(name: localIdentity.name) - SealHeader.tagSize
         else { return nil }
-        counters[Int(kind.rawValue)] = counter + 1
+        nonceCounters[Int(kind.rawValue)] = counter + 1
         let header = SealHeader(
             kind: kind,
             isSealed: key != nil,

@@ -3,13 +3,13 @@ import Cryptography
 /// The additional authenticated data (AAD) of every payload, which both ends derive without sending it.
 struct SealContext: Sendable {
     /// The maximum length of a cluster name in bytes.
-    static let maxClusterName = 255
+    static let maxClusterNameLength = 255
 
     private let cluster: [UInt8]
 
     /// Creates the context for a cluster, truncating its name to 255 bytes.
     init(cluster: String) {
-        self.cluster = Array(cluster.utf8.prefix(Self.maxClusterName))
+        self.cluster = Array(cluster.utf8.prefix(Self.maxClusterNameLength))
     }
 
     /// The context of one payload: its kind, the cluster, and the request that a response is for.

@@ -12,7 +12,7 @@ struct SenderTable: Sendable {
         /// The anti-replay window for each message kind.
         ///
         /// Responses are bound to their request and need none.
-        private var windows: [SealKind: ReplayWindow] = [:]
+        private var replayWindows: [SealKind: ReplayWindow] = [:]
         /// Derived keys, one for each key of the ring that the sender used.
         var keys: [KeyID: SymmetricKey] = [:]
         /// A logical timestamp of the sender's last accepted payload, used for LRU eviction.
@@ -24,13 +24,13 @@ struct SenderTable: Sendable {
 
         /// Whether a counter is new and, if `now` is given, not implausibly late.
         func isFresh(_ kind: SealKind, _ counter: UInt64, now: Duration?) -> Bool {
-            guard let window = windows[kind] else { return true }
+            guard let window = replayWindows[kind] else { return true }
             return window.isFresh(counter) && !(now.map { window.isLate(counter, now: $0) } ?? false)
         }
 
         fileprivate mutating func markSeen(_ kind: SealKind, _ counter: UInt64, now: Duration?) {
             guard kind != .response else { return }
-            windows[kind, default: ReplayWindow()].markSeen(counter, now: now)
+            replayWindows[kind, default: ReplayWindow()].markSeen(counter, now: now)
         }
     }
 

@@ -3,7 +3,7 @@ enum Logarithm {
     /// The base-2 logarithm, accurate to one in a million, computed by halving and repeated squaring.
     ///
     /// Values below 1 count as 1.
-    static func binary(_ value: Int) -> Double {
+    static func log2(_ value: Int) -> Double {
         var rest = Double(max(1, value))
         var result = 0.0
         while rest >= 2 {
@@ -25,7 +25,7 @@ enum Logarithm {
     /// The base-10 logarithm, rounded up.
     ///
     /// Values below 1 count as 1.
-    static func decimalCeiling(_ value: Int) -> Int {
+    static func ceilLog10(_ value: Int) -> Int {
         var power = 1
         var exponent = 0
         while power < value, exponent < 18 {

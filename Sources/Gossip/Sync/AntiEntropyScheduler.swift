@@ -6,7 +6,7 @@ struct AntiEntropyScheduler: Sendable {
     private static let minimumInterval = Duration.seconds(1)
     private static let firstBackoff = Duration.seconds(4)
     private static let maxBackoff = Duration.seconds(32)
-    private var differsSince: Duration?
+    private var digestMismatchSince: Duration?
     private var nextTransferAllowedAt = Duration.zero
     private var lastMismatch: (mine: Digest, theirs: Digest)?
     private var retryAt = Duration.zero
@@ -21,11 +21,11 @@ struct AntiEntropyScheduler: Sendable {
         gracePeriod: Duration
     ) -> TransferSections {
         guard mine != theirs else {
-            differsSince = nil
+            digestMismatchSince = nil
             return []
         }
-        guard let since = differsSince else {
-            differsSince = now
+        guard let since = digestMismatchSince else {
+            digestMismatchSince = now
             return []
         }
         guard now - since >= gracePeriod, now >= nextTransferAllowedAt else { return [] }
@@ -38,7 +38,7 @@ struct AntiEntropyScheduler: Sendable {
         }
         lastMismatch = (mine, theirs)
         retryAt = now + backoff
-        differsSince = nil
+        digestMismatchSince = nil
         nextTransferAllowedAt = now + Self.minimumInterval
         var sections: TransferSections = []
         if mine.members != theirs.members { sections.insert(.members) }
@@ -52,7 +52,7 @@ struct AntiEntropyScheduler: Sendable {
     }
 
     /// Returns whether a transfer unrelated to digests may start now, and counts it.
-    mutating func mayTransfer(now: Duration) -> Bool {
+    mutating func tryStartTransfer(now: Duration) -> Bool {
         guard now >= nextTransferAllowedAt else { return false }
         nextTransferAllowedAt = now + Self.minimumInterval
         return true

@@ -20,7 +20,7 @@ struct SeedList: Sendable {
     var allLeadToSelf: Bool { remoteAddresses.allSatisfy(selfAddresses.contains) }
 
     /// Whether every seed has been tried in this round.
-    var isRoundOver: Bool { triedCount >= remoteAddresses.count }
+    var hasTriedAllSeeds: Bool { triedCount >= remoteAddresses.count }
 
     mutating func replace(_ addresses: [PeerAddress]) {
         self.addresses = []

@@ -35,8 +35,8 @@ enum ForwardedAddress {
     /// Trims leading and trailing whitespace.
     static func trimmed(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         var (start, end) = (0, text.count)
-        while start < end, ByteClass.isBlank(text[start]) { start += 1 }
-        while start < end, ByteClass.isBlank(text[end - 1]) { end -= 1 }
+        while start < end, ByteClass.isSpaceOrTab(text[start]) { start += 1 }
+        while start < end, ByteClass.isSpaceOrTab(text[end - 1]) { end -= 1 }
         return UnsafeRawBufferPointer(rebasing: text[start..<end])
     }
 }

@@ -22,21 +22,21 @@ package enum ForwardedClientResolver {
         peer: RequestClient,
         trusted: AddressSet
     ) -> RequestClient {
-        let element = clientElement(parser, in: bytes, trusted: trusted)
+        let element = forwardedElementForClient(parser, in: bytes, trusted: trusted)
         var client = peer
         if let endpoint = clientEndpoint(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
             client.address = endpoint.address
             client.port = endpoint.port
         }
-        if let scheme = parser.firstValue(of: .xForwardedProto, in: bytes).map(firstItem) ?? element?.scheme {
+        if let scheme = parser.firstValue(of: .xForwardedProto, in: bytes).map(firstListItem) ?? element?.scheme {
             client.isSecure = ASCII.equals(scheme, "https") || ASCII.equals(scheme, "wss")
         }
         if peer.trustedHeaders.contains(.port),
-            let port = parser.firstValue(of: .xForwardedPort, in: bytes).map(firstItem)
+            let port = parser.firstValue(of: .xForwardedPort, in: bytes).map(firstListItem)
         {
             client.requestedPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
         }
-        if let host = parser.firstValue(of: .xForwardedHost, in: bytes).map(firstItem) ?? element?.host {
+        if let host = parser.firstValue(of: .xForwardedHost, in: bytes).map(firstListItem) ?? element?.host {
             client.forwardedHostPort = port(of: host) ?? (client.isSecure ? 443 : 80)
         }
         return client
@@ -55,7 +55,8 @@ package enum ForwardedClientResolver {
         in bytes: UnsafeRawBufferPointer,
         trusted: AddressSet
     ) -> UnsafeRawBufferPointer? {
-        guard let host = clientElement(parser, in: bytes, trusted: trusted)?.host, let base = host.baseAddress,
+        guard let host = forwardedElementForClient(parser, in: bytes, trusted: trusted)?.host,
+            let base = host.baseAddress,
             HostAndPort.hostEnd(base, from: 0, to: host.count) > 0
         else { return nil }
         return host
@@ -78,31 +79,31 @@ package enum ForwardedClientResolver {
         {
             return endpoint
         }
-        guard parser.has(.xForwardedFor) else { return element?.endpoint }
+        guard parser.hasHeader(.xForwardedFor) else { return element?.endpoint }
         var walk = ProxyChainWalker(trusted: trusted)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
-        where parser.header(index).known == .xForwardedFor {
-            if !walk.follow(parser.header(index).value.slice(of: bytes)) { break }
+        where parser.header(index).knownHeader == .xForwardedFor {
+            if !walk.walkAddressList(parser.header(index).value.slice(of: bytes)) { break }
         }
         return walk.endpoint
     }
 
     /// The `Forwarded` element that describes the client, searched right to left; nil if the header is ignored.
-    private static func clientElement(
+    private static func forwardedElementForClient(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
         trusted: AddressSet
     ) -> ForwardedElement? {
         let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
-        guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).known) }) else {
+        guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).knownHeader) }) else {
             return nil
         }
         var found: ForwardedElement?
         var walk = ProxyChainWalker(trusted: trusted)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
-        where parser.header(index).known == .forwarded {
+        where parser.header(index).knownHeader == .forwarded {
             for element in ForwardedElement.parseAll(of: parser.header(index).value.slice(of: bytes)).reversed() {
-                let shouldContinue = walk.step(element.endpoint)
+                let shouldContinue = walk.visitHop(element.endpoint)
                 // A proxy that hides the client address may still report the scheme and host.
                 found = element
                 found?.endpoint = walk.endpoint
@@ -112,7 +113,7 @@ package enum ForwardedClientResolver {
         return found
     }
 
-    private static func firstItem(_ list: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    private static func firstListItem(_ list: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         // Each proxy appends to a forwarding header, so the first list item describes the original client.
         ForwardedAddress.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
     }
@@ -126,12 +127,13 @@ package enum ForwardedClientResolver {
         /// Walks an address list right to left.
         ///
         /// Returns false once the client is found.
-        mutating func follow(_ value: UnsafeRawBufferPointer) -> Bool {
+        mutating func walkAddressList(_ value: UnsafeRawBufferPointer) -> Bool {
             var end = value.count
             while true {
                 var start = end
                 while start > 0, value[start - 1] != Octet.comma { start -= 1 }
-                guard step(ForwardedAddress.parseEndpoint(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
+                guard visitHop(ForwardedAddress.parseEndpoint(UnsafeRawBufferPointer(rebasing: value[start..<end])))
+                else {
                     return false
                 }
                 if start == 0 { return true }
@@ -139,7 +141,7 @@ package enum ForwardedClientResolver {
             }
         }
 
-        mutating func step(_ next: ProxyProtocolHeader.AddressAndPort?) -> Bool {
+        mutating func visitHop(_ next: ProxyProtocolHeader.AddressAndPort?) -> Bool {
             hopCount += 1
             guard hopCount <= ForwardedClientResolver.maxHops, let next else { return false }
             endpoint = next
@@ -150,11 +152,15 @@ package enum ForwardedClientResolver {
 
 extension HeadParser {
     /// Whether the last parsed request has this header.
-    package func has(_ known: KnownHeader) -> Bool { (0..<headerCount).contains { header($0).known == known } }
+    package func hasHeader(_ known: KnownHeader) -> Bool {
+        (0..<headerCount).contains { header($0).knownHeader == known }
+    }
 
     /// The first value of this header in the last parsed request, if any.
     func firstValue(of known: KnownHeader, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        for index in 0..<headerCount where header(index).known == known { return header(index).value.slice(of: bytes) }
+        for index in 0..<headerCount where header(index).knownHeader == known {
+            return header(index).value.slice(of: bytes)
+        }
         return nil
     }
 }

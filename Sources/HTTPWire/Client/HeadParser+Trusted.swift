@@ -11,14 +11,14 @@ extension HeadParser {
         if !rewrite.client.trusts(.xForwardedPort) { headers.insert(.xForwardedPort) }
         if !rewrite.client.trusts(.xRealIP) { headers.insert(.xRealIP) }
         if !rewrite.client.trusts(.xForwardedClientCert) { headers.insert(.xForwardedClientCert) }
-        let hasPrefix = rewrite.changes?.prefix.isEmpty == false
+        let hasPrefix = rewrite.changes?.strippedPrefix.isEmpty == false
         if hasPrefix || !rewrite.client.trusts(.xForwardedPrefix) { headers.insert(.xForwardedPrefix) }
         return headers
     }
 
     /// Writes Forwarded with this hop appended, if the request has that header.
     func writeForwarded(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
-        guard writeValues(of: .forwarded, &writer, base, rewrite, before: "Forwarded: ") else { return }
+        guard writeTrustedHeaderValues(of: .forwarded, &writer, base, rewrite, before: "Forwarded: ") else { return }
         let isIPv6 = rewrite.peerAddress.contains(Octet.colon)
         writer.write(isIPv6 ? "for=\"[" : "for=")
         writer.write(rewrite.peerAddress)
@@ -26,8 +26,8 @@ extension HeadParser {
     }
 
     /// Writes X-Forwarded-Prefix: any prefix stripped by an earlier proxy, followed by the one this route strips.
-    func writePrefix(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
-        guard let prefix = rewrite.changes?.prefix, !prefix.isEmpty else { return }
+    func writeForwardedPrefix(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
+        guard let prefix = rewrite.changes?.strippedPrefix, !prefix.isEmpty else { return }
         writer.write("X-Forwarded-Prefix: ")
         if rewrite.client.trusts(.xForwardedPrefix), let index = firstIndex(of: .xForwardedPrefix) {
             var value = results.pointee.headers[index].value
@@ -41,7 +41,7 @@ extension HeadParser {
     /// Writes all values of a trusted header, each followed by a comma.
     ///
     /// Returns whether any were written.
-    func writeValues(
+    func writeTrustedHeaderValues(
         of known: KnownHeader,
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
@@ -50,7 +50,7 @@ extension HeadParser {
     ) -> Bool {
         guard rewrite.client.trusts(known) else { return false }
         var isFirst = true
-        for index in 0..<headerCount where results.pointee.headers[index].known == known {
+        for index in 0..<headerCount where results.pointee.headers[index].knownHeader == known {
             let value = results.pointee.headers[index].value
             guard !value.isEmpty else { continue }
             if isFirst { writer.write(before) }
@@ -61,5 +61,7 @@ extension HeadParser {
         return !isFirst
     }
 
-    private func firstIndex(of known: KnownHeader) -> Int? { (0..<headerCount).first { header($0).known == known } }
+    private func firstIndex(of known: KnownHeader) -> Int? {
+        (0..<headerCount).first { header($0).knownHeader == known }
+    }
 }

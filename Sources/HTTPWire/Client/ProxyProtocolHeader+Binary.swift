@@ -2,29 +2,31 @@ import Base
 
 /// Parses the binary PROXY v2 header: signature, version and command, family and protocol, length, addresses and TLVs.
 extension ProxyProtocolHeader {
-    private static let fixedLength = 16
+    private static let v2FixedHeaderLength = 16
 
     static func parseBinary(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         guard bytes.prefix(signature.count).elementsEqual(signature.prefix(bytes.count)) else {
             return .failed(.noHeader)
         }
         if bytes.count > 12, bytes[12] != 0x20, bytes[12] != 0x21 { return .failed(.unknownKind) }
-        guard bytes.count >= fixedLength else { return .incomplete }
-        let length = fixedLength + (Int(bytes[14]) << 8 | Int(bytes[15]))
+        guard bytes.count >= v2FixedHeaderLength else { return .incomplete }
+        let length = v2FixedHeaderLength + (Int(bytes[14]) << 8 | Int(bytes[15]))
         // LOCAL: the load balancer's own connection, such as a health check. The rest is ignored.
         let isLocal = bytes[12] == 0x20
         let family = bytes[13] >> 4
         if !isLocal {
             guard family <= 3, bytes[13] & 0x0F <= 2 else { return .failed(.unknownKind) }
-            guard length - fixedLength >= addressesLength(family) else { return .failed(.tooShort) }
+            guard length - v2FixedHeaderLength >= addressesLength(family) else { return .failed(.tooShort) }
         }
         guard bytes.count >= length else { return .incomplete }
         guard !isLocal else { return .complete(ProxyProtocolHeader(endpoints: nil), length: length) }
         let isTCP = bytes[13] == 0x11 || bytes[13] == 0x21
         var header = ProxyProtocolHeader(
-            endpoints: isTCP ? addressPair(bytes, addressLength: family == 1 ? 4 : 16) : nil
+            endpoints: isTCP ? parseAddressPair(bytes, addressLength: family == 1 ? 4 : 16) : nil
         )
-        header.parseTLVs(UnsafeRawBufferPointer(rebasing: bytes[(fixedLength + addressesLength(family))..<length]))
+        header.parseTLVs(
+            UnsafeRawBufferPointer(rebasing: bytes[(v2FixedHeaderLength + addressesLength(family))..<length])
+        )
         return .complete(header, length: length)
     }
 
@@ -37,7 +39,7 @@ extension ProxyProtocolHeader {
             let value = bytes[(start + 3)..<end]
             switch bytes[start] {
             case 0x01: applicationProtocol = Self.printableString(value)
-            case 0x02: authority = Self.host(value)
+            case 0x02: authority = Self.parseHost(value)
             // In the SSL TLV, the lowest flag bit (PP2_CLIENT_SSL) says that the client used TLS.
             case 0x20: if let flags = value.first { isSecure = flags & 1 != 0 }
             default: break
@@ -47,7 +49,7 @@ extension ProxyProtocolHeader {
     }
 
     /// Parses a TLV value as a lowercase host name without a port; nil if it is invalid.
-    private static func host(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
+    private static func parseHost(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
         let name = UnsafeRawBufferPointer(rebasing: value)
         guard let base = name.baseAddress, (1...255).contains(name.count),
             HostAndPort.hostEnd(base, from: 0, to: name.count) == name.count
@@ -71,9 +73,11 @@ extension ProxyProtocolHeader {
         }
     }
 
-    private static func addressPair(_ bytes: UnsafeRawBufferPointer, addressLength: Int) -> AddressPair? {
+    private static func parseAddressPair(_ bytes: UnsafeRawBufferPointer, addressLength: Int) -> AddressPair? {
         func part(_ start: Int, _ count: Int) -> UnsafeRawBufferPointer {
-            UnsafeRawBufferPointer(rebasing: bytes[(fixedLength + start)..<(fixedLength + start + count)])
+            UnsafeRawBufferPointer(
+                rebasing: bytes[(v2FixedHeaderLength + start)..<(v2FixedHeaderLength + start + count)]
+            )
         }
         func port(_ start: Int) -> UInt16 { part(start, 2).reduce(0) { $0 << 8 | UInt16($1) } }
         guard let source = IPAddress(bytes: part(0, addressLength)),

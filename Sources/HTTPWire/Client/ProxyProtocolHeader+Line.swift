@@ -4,7 +4,7 @@ import Base
 ///
 /// Its fields are separated by single spaces, it ends in CRLF, and it is at most 107 bytes long.
 extension ProxyProtocolHeader {
-    private static let maxLine = 107
+    private static let maxV1LineLength = 107
 
     static func parseLine(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         let start = Array("PROXY ".utf8)
@@ -13,34 +13,34 @@ extension ProxyProtocolHeader {
         if bytes.count > unknown.count, bytes.prefix(unknown.count).elementsEqual(unknown),
             !ByteClass.isToken(bytes[unknown.count])
         {
-            return parseUnknown(bytes, from: unknown.count)
+            return parseUnknownProtocolLine(bytes, from: unknown.count)
         }
-        guard let end = bytes.prefix(maxLine).firstIndex(of: Octet.lineFeed) else {
-            return bytes.count >= maxLine ? .failed(.tooLong) : .incomplete
+        guard let end = bytes.prefix(maxV1LineLength).firstIndex(of: Octet.lineFeed) else {
+            return bytes.count >= maxV1LineLength ? .failed(.tooLong) : .incomplete
         }
         // A PROXY v1 header is printable ASCII followed by CRLF.
         guard end > start.count, bytes[end - 1] == Octet.carriageReturn,
             bytes[..<(end - 1)].allSatisfy({ (0x20...0x7E).contains($0) })
         else { return .failed(.malformedLine) }
         let words = bytes[start.count..<(end - 1)].split(separator: Octet.space, omittingEmptySubsequences: false)
-        guard let header = header(of: words) else { return .failed(.malformedLine) }
+        guard let header = parseV1Fields(of: words) else { return .failed(.malformedLine) }
         return .complete(header, length: end + 1)
     }
 
     /// Ignores everything from UNKNOWN up to the first CRLF.
-    private static func parseUnknown(_ bytes: UnsafeRawBufferPointer, from start: Int) -> ParseResult {
-        for end in (start + 1)..<max(start + 1, min(bytes.count, maxLine))
+    private static func parseUnknownProtocolLine(_ bytes: UnsafeRawBufferPointer, from start: Int) -> ParseResult {
+        for end in (start + 1)..<max(start + 1, min(bytes.count, maxV1LineLength))
         where bytes[end] == Octet.lineFeed && bytes[end - 1] == Octet.carriageReturn {
             return .complete(ProxyProtocolHeader(endpoints: nil), length: end + 1)
         }
-        return bytes.count >= maxLine ? .failed(.tooLong) : .incomplete
+        return bytes.count >= maxV1LineLength ? .failed(.tooLong) : .incomplete
     }
 
-    private static func header(of words: [Slice<UnsafeRawBufferPointer>]) -> ProxyProtocolHeader? {
+    private static func parseV1Fields(of words: [Slice<UnsafeRawBufferPointer>]) -> ProxyProtocolHeader? {
         let isV4 = words[0].elementsEqual("TCP4".utf8)
         guard words.count == 5, isV4 || words[0].elementsEqual("TCP6".utf8),
-            let source = address(words[1], isV4: isV4), let destination = address(words[2], isV4: isV4),
-            let sourcePort = port(words[3]), let destinationPort = port(words[4])
+            let source = parseAddress(words[1], isV4: isV4), let destination = parseAddress(words[2], isV4: isV4),
+            let sourcePort = parsePort(words[3]), let destinationPort = parsePort(words[4])
         else { return nil }
         return ProxyProtocolHeader(
             endpoints: AddressPair(
@@ -53,12 +53,12 @@ extension ProxyProtocolHeader {
     /// Parses an IP address of a PROXY v1 line.
     ///
     /// TCP4 requires dotted IPv4; TCP6 also allows an IPv4-mapped address.
-    private static func address(_ word: Slice<UnsafeRawBufferPointer>, isV4: Bool) -> IPAddress? {
+    private static func parseAddress(_ word: Slice<UnsafeRawBufferPointer>, isV4: Bool) -> IPAddress? {
         guard word.contains(Octet.colon) != isV4 else { return nil }
         return IPAddress(text: UnsafeRawBufferPointer(rebasing: word))
     }
 
-    private static func port(_ word: Slice<UnsafeRawBufferPointer>) -> UInt16? {
+    private static func parsePort(_ word: Slice<UnsafeRawBufferPointer>) -> UInt16? {
         guard (1...5).contains(word.count), word.allSatisfy({ ByteClass.isDigit($0) }),
             word.count == 1 || word.first != Octet.zero
         else { return nil }

@@ -5,7 +5,7 @@ extension ProxyProtocolHeader {
     ///
     /// Mixed address families are both written as IPv6. Without addresses, version 1 writes UNKNOWN and version 2
     /// UNSPEC.
-    package func bytes(_ version: Version) -> [UInt8] {
+    package func serialized(_ version: Version) -> [UInt8] {
         switch version {
         case .v1: Array(v1Line.utf8)
         case .v2: v2Bytes
@@ -17,7 +17,7 @@ extension ProxyProtocolHeader {
     /// Version 1 includes the connection's `addresses`, because some servers reject UNKNOWN.
     package static func serializeLocal(_ version: Version, addresses: AddressPair? = nil) -> [UInt8] {
         switch version {
-        case .v1: ProxyProtocolHeader(endpoints: addresses).bytes(.v1)
+        case .v1: ProxyProtocolHeader(endpoints: addresses).serialized(.v1)
         case .v2: signature + [0x20, 0x00, 0x00, 0x00]
         }
     }
@@ -29,7 +29,7 @@ extension ProxyProtocolHeader {
         if source.address.isIPv4, destination.address.isIPv4 {
             return "PROXY TCP4 \(source.address.text) \(destination.address.text) \(ports)\r\n"
         }
-        return "PROXY TCP6 \(source.address.mappedText) \(destination.address.mappedText) \(ports)\r\n"
+        return "PROXY TCP6 \(source.address.ipv6MappedText) \(destination.address.ipv6MappedText) \(ports)\r\n"
     }
 
     private var v2Bytes: [UInt8] {

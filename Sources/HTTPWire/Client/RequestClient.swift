@@ -30,7 +30,7 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
 
     package var scheme: StaticString { isSecure ? "https" : "http" }
 
-    package var schemePort: StaticString { isSecure ? "443" : "80" }
+    package var defaultPortForScheme: StaticString { isSecure ? "443" : "80" }
 
     /// Whether a request header is trusted.
     ///

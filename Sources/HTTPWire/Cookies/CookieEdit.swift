@@ -27,7 +27,7 @@ extension HeadParser {
         removing internalCookie: UnsafeRawBufferPointer
     ) {
         let head = UnsafeRawBufferPointer(start: base, count: headLength)
-        for index in 0..<headerCount where results.pointee.headers[index].known == .cookie {
+        for index in 0..<headerCount where results.pointee.headers[index].knownHeader == .cookie {
             guard !isNamedByConnection(index, base) else { continue }
             let header = results.pointee.headers[index]
             var cookies = CookiePairs(header.value.slice(of: head))
@@ -44,7 +44,7 @@ extension HeadParser {
                 }
                 isEmpty = false
                 if isMatch, case .untag = edit {
-                    writer.write(pair.beforeValue)
+                    writer.write(pair.nameAndSeparator)
                     StickyCookieTag.withoutTag(pair.value) { writer.write($0) }
                 } else {
                     writer.write(pair.text)

@@ -10,19 +10,19 @@ package struct CookiePairs {
         package var value: UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: text[valueStart...]) }
 
         /// The name with its `=`, and whitespace around that.
-        var beforeValue: UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: text[..<valueStart]) }
+        var nameAndSeparator: UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: text[..<valueStart]) }
 
         /// Browsers and most servers ignore whitespace around the `=` (RFC 6265, section 5.2).
         private var valueStart: Int {
             guard var start = equalsOffset.map({ $0 + 1 }) else { return text.count }
-            while start < text.count, ByteClass.isBlank(text[start]) { start += 1 }
+            while start < text.count, ByteClass.isSpaceOrTab(text[start]) { start += 1 }
             return start
         }
 
         /// The cookie name, trimmed.
         package var name: UnsafeRawBufferPointer {
             var length = equalsOffset ?? text.count
-            while length > 0, ByteClass.isBlank(text[length - 1]) { length -= 1 }
+            while length > 0, ByteClass.isSpaceOrTab(text[length - 1]) { length -= 1 }
             return UnsafeRawBufferPointer(rebasing: text[..<length])
         }
 
@@ -42,8 +42,8 @@ package struct CookiePairs {
             var start = position
             var end = nextSemicolonIndex(from: start)
             position = end + 1
-            while start < end, ByteClass.isBlank(list[start]) { start += 1 }
-            while start < end, ByteClass.isBlank(list[end - 1]) { end -= 1 }
+            while start < end, ByteClass.isSpaceOrTab(list[start]) { start += 1 }
+            while start < end, ByteClass.isSpaceOrTab(list[end - 1]) { end -= 1 }
             guard start < end else { continue }
             let text = UnsafeRawBufferPointer(rebasing: list[start..<end])
             return Pair(text: text, equalsOffset: text.firstIndex(of: Octet.equals))

@@ -6,13 +6,13 @@ import Base
 package enum StickyCookieTag {
     package static let length = 23
     private static let prefix = Array("apus1.".utf8)
-    private static let end = UInt8(ascii: "~")
+    private static let terminator = UInt8(ascii: "~")
 
     /// The tag for a backend.
     ///
     /// - Parameter token: 16 characters of base64url.
     /// - Returns: ``length`` bytes.
-    package static func bytes(token: [UInt8]) -> [UInt8] { prefix + token + [end] }
+    package static func bytes(token: [UInt8]) -> [UInt8] { prefix + token + [terminator] }
 
     /// Returns the backend token from a cookie value's sticky session tag; nil if the value is untagged.
     ///
@@ -20,9 +20,9 @@ package enum StickyCookieTag {
     package static func token(of value: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         let start = value.first == Octet.quote ? 1 : 0
         let tag = value.dropFirst(start).prefix(length)
-        guard tag.count == length, tag.starts(with: prefix), tag.last == end else { return nil }
+        guard tag.count == length, tag.starts(with: prefix), tag.last == terminator else { return nil }
         let token = UnsafeRawBufferPointer(rebasing: tag.dropFirst(prefix.count).dropLast())
-        return token.allSatisfy { Base64.isURLDigit($0) } ? token : nil
+        return token.allSatisfy { Base64.isInURLAlphabet($0) } ? token : nil
     }
 
     /// Calls `body` with the value minus its tag, if any.
@@ -44,7 +44,7 @@ package enum StickyCookieTag {
     ///   - name: The cookie's name.
     ///   - head: A complete serialized response head.
     /// - Returns: The tagged head, or nil if it does not set the cookie.
-    package static func tagging(
+    package static func taggingSetCookieHeaders(
         _ tag: [UInt8],
         name: [UInt8],
         in head: UnsafeRawBufferPointer
@@ -77,7 +77,7 @@ package enum StickyCookieTag {
             LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: pair[..<equals])).elementsEqual(name)
         else { return nil }
         var offset = equals + 1
-        while offset < pair.count, ByteClass.isBlank(pair[offset]) { offset += 1 }
+        while offset < pair.count, ByteClass.isSpaceOrTab(pair[offset]) { offset += 1 }
         // The tag goes inside the quotes of a quoted value.
         if offset < pair.count, pair[offset] == Octet.quote { offset += 1 }
         guard offset < pair.count, pair[offset] != Octet.carriageReturn, pair[offset] != Octet.quote else { return nil }

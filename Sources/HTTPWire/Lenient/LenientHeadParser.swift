@@ -12,7 +12,7 @@ struct LenientHeadParser {
     }
 
     /// The maximum number of Connection options kept.
-    private static let maxOptions = HeaderSummary.maxConnectionOptions
+    private static let maxConnectionOptions = HeaderSummary.maxConnectionOptions
 
     /// The repaired head; valid after `.complete`.
     private(set) var repairedHead: [UInt8] = []
@@ -26,7 +26,7 @@ struct LenientHeadParser {
         let available = UnsafeRawBufferPointer(rebasing: bytes.prefix(limits.headerSize))
         let incomplete: Outcome = bytes.count >= limits.headerSize ? .failed(.headTooLarge) : .incomplete
         var lines = LenientLineReader(available)
-        if lines.skipEmpty() { isFramingUnambiguous = false }
+        if lines.skipEmptyLines() { isFramingUnambiguous = false }
         guard let firstLine = lines.next(allowsFolding: false) else {
             let begun = available[lines.position...]
             return StatusLine.mayBegin(with: begun) ? incomplete : .failed(.malformedStatusLine)
@@ -36,7 +36,7 @@ struct LenientHeadParser {
         while let line = lines.next() {
             if line.isEmpty {
                 if lines.hasBareLineFeed { isFramingUnambiguous = false }
-                finish(status)
+                finishRepairedHead(status)
                 return .complete(length: lines.position)
             }
             headerCount += 1
@@ -62,11 +62,12 @@ struct LenientHeadParser {
             if isChunked || !header.isStrictlyValid(line) || !ASCII.equals(header.value, "chunked") {
                 isFramingUnambiguous = false
             }
-            return addCodings(header.value)
+            return addTransferCodings(header.value)
         case .connection:
             let options = Self.members(of: header.value).filter { $0.allSatisfy(ByteClass.isToken) }
             repairedHead +=
-                Array("Connection: ".utf8) + options.prefix(Self.maxOptions).joined(separator: Array(", ".utf8))
+                Array("Connection: ".utf8)
+                + options.prefix(Self.maxConnectionOptions).joined(separator: Array(", ".utf8))
             repairedHead += [Octet.carriageReturn, Octet.lineFeed]
         default:
             header.write(to: &repairedHead)
@@ -75,7 +76,7 @@ struct LenientHeadParser {
     }
 
     /// Ignores `identity` (RFC 2616, section 3.6) and treats repeated `chunked` as one.
-    private mutating func addCodings(_ value: UnsafeRawBufferPointer) -> Bool {
+    private mutating func addTransferCodings(_ value: UnsafeRawBufferPointer) -> Bool {
         for member in Self.members(of: value) {
             let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: member.prefix { $0 != Octet.semicolon }))
             if ASCII.equals(name, "chunked") {
@@ -93,7 +94,7 @@ struct LenientHeadParser {
             .filter { !$0.isEmpty }
     }
 
-    private mutating func finish(_ status: StatusLine) {
+    private mutating func finishRepairedHead(_ status: StatusLine) {
         if isChunked, status.isHTTP10 || !contentLengthLines.isEmpty { isFramingUnambiguous = false }
         var head = Array((status.isHTTP10 && !isChunked ? "HTTP/1.0 " : "HTTP/1.1 ").utf8) + status.code
         head.append(Octet.space)
@@ -113,15 +114,16 @@ private struct StatusLine {
     let code: UnsafeRawBufferPointer
     let reason: UnsafeRawBufferPointer
 
-    private static let name: StaticString = "HTTP/"
+    private static let versionPrefix: StaticString = "HTTP/"
 
     /// Parses `HTTP/` DIGIT `.` DIGIT, whitespace, a three-digit status and an optional reason; nil if malformed.
     init?(_ line: UnsafeRawBufferPointer) {
         guard line.count >= 12, Self.mayBegin(with: line[...]), ByteClass.isDigit(line[5]), line[6] == Octet.dot,
-            ByteClass.isDigit(line[7]), ByteClass.isBlank(line[8])
+            ByteClass.isDigit(line[7]), ByteClass.isSpaceOrTab(line[8])
         else { return nil }
-        let rest = UnsafeRawBufferPointer(rebasing: line[8...].drop(while: ByteClass.isBlank))
-        guard rest.count >= 3, rest[..<3].allSatisfy(ByteClass.isDigit), rest.count == 3 || ByteClass.isBlank(rest[3])
+        let rest = UnsafeRawBufferPointer(rebasing: line[8...].drop(while: ByteClass.isSpaceOrTab))
+        guard rest.count >= 3, rest[..<3].allSatisfy(ByteClass.isDigit),
+            rest.count == 3 || ByteClass.isSpaceOrTab(rest[3])
         else { return nil }
         self.isHTTP10 = line[5] == Octet.zero || (line[5] == Octet.zero + 1 && line[7] == Octet.zero)
         self.code = UnsafeRawBufferPointer(rebasing: rest[..<3])
@@ -131,7 +133,7 @@ private struct StatusLine {
     /// Whether the bytes are a valid prefix of a status line or of an empty line before it.
     static func mayBegin(with bytes: Slice<UnsafeRawBufferPointer>) -> Bool {
         if bytes.count == 1, bytes.first == Octet.carriageReturn { return true }
-        return zip(bytes, UnsafeRawBufferPointer(name)).allSatisfy(==)
+        return zip(bytes, UnsafeRawBufferPointer(versionPrefix)).allSatisfy(==)
     }
 }
 

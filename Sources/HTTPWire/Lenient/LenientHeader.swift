@@ -10,7 +10,7 @@ struct LenientHeader {
     init?(_ line: UnsafeRawBufferPointer) {
         guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
         var nameEnd = colon
-        while nameEnd > 0, ByteClass.isBlank(line[nameEnd - 1]) { nameEnd -= 1 }
+        while nameEnd > 0, ByteClass.isSpaceOrTab(line[nameEnd - 1]) { nameEnd -= 1 }
         let name = UnsafeRawBufferPointer(rebasing: line[..<nameEnd])
         guard !name.isEmpty, name.allSatisfy(ByteClass.isToken) else { return nil }
         self.name = name

@@ -12,7 +12,7 @@ struct LenientLineReader {
     }
 
     /// Skips empty lines and returns whether there were any.
-    mutating func skipEmpty() -> Bool {
+    mutating func skipEmptyLines() -> Bool {
         let start = position
         while position < bytes.count {
             let length = bytes[position] == Octet.carriageReturn ? 2 : 1
@@ -35,7 +35,7 @@ struct LenientLineReader {
             end = lineFeed + 1
             if allowsFolding, !line.isEmpty {
                 guard end < bytes.count else { return nil }
-                if ByteClass.isBlank(bytes[end]) { continue }
+                if ByteClass.isSpaceOrTab(bytes[end]) { continue }
             }
             position = end
             if isBare { hasBareLineFeed = true }

@@ -14,18 +14,18 @@ package struct CompressionRules: Sendable {
     /// Lowercase media type patterns, split at the `*`.
     ///
     /// `end` is nil if there is no wildcard.
-    private let types: [(start: [UInt8], end: [UInt8]?)]
+    private let mediaTypePatterns: [(start: [UInt8], end: [UInt8]?)]
     private let minSize: UInt64
 
     /// Creates compression rules.
     ///
     /// - Parameters:
     ///   - codings: The enabled codings, in order of preference.
-    ///   - types: Media types, each with at most one `*` wildcard.
+    ///   - mediaTypePatterns: Media types, each with at most one `*` wildcard.
     ///   - minSize: The minimum body size to compress, in bytes.
-    package init(codings: [ContentCoding], types: [String], minSize: Int) {
+    package init(codings: [ContentCoding], mediaTypePatterns: [String], minSize: Int) {
         self.codings = codings
-        self.types = types.map { type in
+        self.mediaTypePatterns = mediaTypePatterns.map { type in
             let parts = type.lowercased().split(separator: "*", maxSplits: 1, omittingEmptySubsequences: false)
             return (Array(parts[0].utf8), parts.count > 1 ? Array(parts[1].utf8) : nil)
         }
@@ -58,7 +58,7 @@ package struct CompressionRules: Sendable {
         else { return .passThrough }
         if let coding { return .encode(headers.compressedHead(in: coding, of: head, hasBody: hasBody)) }
         // Other clients get this response compressed, so caches need Vary.
-        return headers.variesByEncoding ? .passThrough : .replaceHead(headers.addingVary(head))
+        return headers.variesByAcceptEncoding ? .passThrough : .replaceHead(headers.addingVary(head))
     }
 
     /// Whether a media type is configured for compression, ignoring its parameters.
@@ -68,7 +68,7 @@ package struct CompressionRules: Sendable {
             let part = UnsafeRawBufferPointer(rebasing: type[offset..<(offset + text.count)])
             return text.withUnsafeBytes { ASCII.equals(part, lowercase: $0) }
         }
-        return self.types.contains { start, end in
+        return self.mediaTypePatterns.contains { start, end in
             guard let end else { return type.count == start.count && has(start, at: 0) }
             return type.count >= start.count + end.count && has(start, at: 0) && has(end, at: type.count - end.count)
         }
@@ -95,7 +95,7 @@ private struct CompressionHeaders {
     /// Whether the body must not change: it is already encoded, marked no-transform, or a header depends on its bytes.
     var forbidsTransform = false
     /// Whether Vary already covers Accept-Encoding.
-    var variesByEncoding = false
+    var variesByAcceptEncoding = false
     private var isChunked = false
     /// Header lines that compression removes or rewrites.
     private var droppedLineRanges: [Range<Int>] = []
@@ -104,14 +104,15 @@ private struct CompressionHeaders {
     init(_ head: UnsafeRawBufferPointer) {
         for line in HeaderLines(head) {
             // Dispatch on the first letter to skip most headers quickly.
-            switch line.name.first.map(ASCII.lowered) {
+            switch line.name.first.map(ASCII.lowercased) {
             case UInt8(ascii: "c"): self.recordContentHeader(line)
             case UInt8(ascii: "a") where line.isNamed("accept-ranges"): self.droppedLineRanges.append(line.range)
             case UInt8(ascii: "e") where line.isNamed("etag"):
                 self.etag = line.value
                 self.droppedLineRanges.append(line.range)
             case UInt8(ascii: "v") where line.isNamed("vary"):
-                self.variesByEncoding = self.variesByEncoding || Self.list(line.value, has: ["accept-encoding", "*"])
+                self.variesByAcceptEncoding =
+                    self.variesByAcceptEncoding || Self.list(line.value, has: ["accept-encoding", "*"])
             case UInt8(ascii: "t") where line.isNamed("transfer-encoding"): self.isChunked = true
             // Compression would drop the trailers and invalidate digests of the uncompressed body.
             case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
@@ -180,7 +181,7 @@ private struct CompressionHeaders {
 
     /// Appends Vary if needed, then the final empty line.
     private func finishHead(_ output: inout [UInt8]) {
-        if !self.variesByEncoding { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
+        if !self.variesByAcceptEncoding { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
         output += UnsafeRawBufferPointer("\r\n")
     }
 

@@ -39,7 +39,9 @@ struct QualityValueList: Sequence, IteratorProtocol {
     /// Returns 0 if it is malformed and nil for any other parameter.
     private static func quality(_ parameter: UnsafeRawBufferPointer) -> Int? {
         let text = LenientHeader.trimmed(parameter)
-        guard text.count >= 2, ASCII.lowered(text[0]) == UInt8(ascii: "q"), text[1] == Octet.equals else { return nil }
+        guard text.count >= 2, ASCII.lowercased(text[0]) == UInt8(ascii: "q"), text[1] == Octet.equals else {
+            return nil
+        }
         let digits = text.dropFirst(2).filter { $0 != Octet.dot }
         let hasDot = text.count > 3 ? text[3] == Octet.dot : true
         guard (1...4).contains(digits.count), digits.allSatisfy({ ByteClass.isDigit($0) }), hasDot else { return 0 }

@@ -11,7 +11,7 @@ package struct ResponseURLRewrite: Sendable {
         case all
     }
 
-    package static let headers: [StaticString] = ["location", "set-cookie", "content-location", "refresh"]
+    package static let rewrittenHeaderNames: [StaticString] = ["location", "set-cookie", "content-location", "refresh"]
 
     /// A string in the backend's response and its client-facing replacement.
     package typealias Replacement = (from: String, to: String)
@@ -36,34 +36,34 @@ package struct ResponseURLRewrite: Sendable {
 
     private let scope: Scope
     /// The client's path prefix that the route replaced, without a trailing slash.
-    private let prefix: [UInt8]
-    private let locations: [(from: [UInt8], to: [UInt8])]
-    private let cookiePaths: [(from: [UInt8], to: [UInt8])]
-    private let cookieDomains: [(from: [UInt8], to: [UInt8])]
+    private let clientPathPrefix: [UInt8]
+    private let locationReplacements: [(from: [UInt8], to: [UInt8])]
+    private let cookiePathReplacements: [(from: [UInt8], to: [UInt8])]
+    private let cookieDomainReplacements: [(from: [UInt8], to: [UInt8])]
 
     /// Creates the inverse of a route's request rewrite.
     ///
     /// - Parameters:
     ///   - scope: The URIs to rewrite automatically.
-    ///   - prefix: The route's `path_prefix`, if any.
-    ///   - locations: URI prefix replacements.
-    ///   - cookiePaths: Cookie path prefix replacements.
-    ///   - cookieDomains: Exact cookie domain replacements.
+    ///   - clientPathPrefix: The route's `path_prefix`, if any.
+    ///   - locationReplacements: URI prefix replacements.
+    ///   - cookiePathReplacements: Cookie path prefix replacements.
+    ///   - cookieDomainReplacements: Exact cookie domain replacements.
     package init(
         _ scope: Scope,
-        prefix: String? = nil,
-        locations: [Replacement] = [],
-        cookiePaths: [Replacement] = [],
-        cookieDomains: [Replacement] = []
+        clientPathPrefix: String? = nil,
+        locationReplacements: [Replacement] = [],
+        cookiePathReplacements: [Replacement] = [],
+        cookieDomainReplacements: [Replacement] = []
     ) {
         func bytes(_ list: [Replacement]) -> [(from: [UInt8], to: [UInt8])] {
             list.map { (Array($0.from.utf8), Array($0.to.utf8)) }
         }
         self.scope = scope
-        self.prefix = prefix.map { RequestPath.normalizedPrefix($0) } ?? []
-        self.locations = bytes(locations)
-        self.cookiePaths = bytes(cookiePaths)
-        self.cookieDomains = bytes(cookieDomains)
+        self.clientPathPrefix = clientPathPrefix.map { RequestPath.normalizedPrefix($0) } ?? []
+        self.locationReplacements = bytes(locationReplacements)
+        self.cookiePathReplacements = bytes(cookiePathReplacements)
+        self.cookieDomainReplacements = bytes(cookieDomainReplacements)
     }
 
     /// Returns the response head with its URLs rewritten, or nil if nothing changes.
@@ -95,7 +95,7 @@ package struct ResponseURLRewrite: Sendable {
     // MARK: URIs
 
     private func rewriteLocation(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
-        if let replaced = Self.replacePrefix(of: text, by: self.locations) { return replaced }
+        if let replaced = Self.replacePrefix(of: text, by: self.locationReplacements) { return replaced }
         guard self.scope != .nothing else { return nil }
         let uri = URIReference(text)
         return context.hasBackendSchemeOrPort(uri)
@@ -145,13 +145,14 @@ package struct ResponseURLRewrite: Sendable {
         guard let change = changes.path else { return whole }
         guard let own = change.prefix else { return nil }
         // The backend may already use the client's path, learned from X-Forwarded-Prefix.
-        let isKnown = Self.isPrefix(self.prefix, of: whole)
-        if isKnown, self.prefix.count > own.count { return whole }
+        let isKnown = Self.isPrefix(self.clientPathPrefix, of: whole)
+        if isKnown, self.clientPathPrefix.count > own.count { return whole }
         if Self.isPrefix(own, of: whole) {
             let rest = whole.dropFirst(own.count)
-            return rest.first == Octet.slash || !self.prefix.isEmpty ? self.prefix + rest : [Octet.slash] + rest
+            return rest.first == Octet.slash || !self.clientPathPrefix.isEmpty
+                ? self.clientPathPrefix + rest : [Octet.slash] + rest
         }
-        return isKnown && !self.prefix.isEmpty ? whole : nil
+        return isKnown && !self.clientPathPrefix.isEmpty ? whole : nil
     }
 
     /// Whether a path begins with these segments.
@@ -205,7 +206,7 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     private func rewriteCookiePath(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
-        if let replaced = Self.replacePrefix(of: value, by: self.cookiePaths) { return replaced }
+        if let replaced = Self.replacePrefix(of: value, by: self.cookiePathReplacements) { return replaced }
         guard self.scope == .all, let changes = context.changes, value.first == Octet.slash,
             var path = self.clientPath(value, changes)
         else { return nil }
@@ -216,7 +217,7 @@ package struct ResponseURLRewrite: Sendable {
 
     private func rewriteCookieDomain(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         let domain = UnsafeRawBufferPointer(rebasing: value.drop { $0 == Octet.dot })
-        for (from, to) in self.cookieDomains {
+        for (from, to) in self.cookieDomainReplacements {
             let isMatch = from.withUnsafeBytes { from in
                 ASCII.equalsIgnoringCase(UnsafeRawBufferPointer(rebasing: from.drop { $0 == Octet.dot }), domain)
             }

@@ -5,22 +5,22 @@ package struct ClientHello: Equatable, Sendable {
     /// With Encrypted ClientHello this is the public name, which many servers share.
     package var serverName: String?
     /// The offered ALPN protocols, in the client's order (RFC 7301).
-    package var protocols: [String]
+    package var alpnProtocols: [String]
     /// The key types for which the client supports a signature algorithm.
     package var keyTypes = CertificateKeyTypes.all
     /// Whether the client offers TLS 1.3.
     package var supportsTLS13 = false
 
-    package init(serverName: String?, protocols: [String] = []) {
+    package init(serverName: String?, alpnProtocols: [String] = []) {
         self.serverName = serverName
-        self.protocols = protocols
+        self.alpnProtocols = alpnProtocols
     }
 
     private enum Extension {
         static let serverName = 0
-        static let signatures = 13
-        static let protocols = 16
-        static let versions = 43
+        static let signatureAlgorithms = 13
+        static let alpn = 16
+        static let supportedVersions = 43
     }
 
     /// Parses a ClientHello without its handshake header; nil if malformed.
@@ -43,17 +43,17 @@ package struct ClientHello: Equatable, Sendable {
             }
             switch kind {
             case Extension.serverName:
-                guard !seen.name, let name = Self.serverName(data) else { return nil }
+                guard !seen.name, let name = Self.parseServerName(data) else { return nil }
                 seen.name = true
                 serverName = name
-            case Extension.protocols:
-                guard !seen.protocols, let names = Self.protocols(data) else { return nil }
+            case Extension.alpn:
+                guard !seen.protocols, let names = Self.alpnProtocols(data) else { return nil }
                 seen.protocols = true
-                protocols = names
-            case Extension.signatures:
+                alpnProtocols = names
+            case Extension.signatureAlgorithms:
                 var list = data
                 algorithms = list.readVector(lengthBytes: 2)
-            case Extension.versions:
+            case Extension.supportedVersions:
                 var list = data
                 let versions = list.readVector(lengthBytes: 1)?.bytes ?? UnsafeRawBufferPointer(start: nil, count: 0)
                 supportsTLS13 = stride(from: 0, to: versions.count - 1, by: 2)
@@ -66,7 +66,7 @@ package struct ClientHello: Equatable, Sendable {
     }
 
     /// Parses the SNI extension, which must hold exactly one name; nil if malformed.
-    private static func serverName(_ data: TLSCursor) -> String? {
+    private static func parseServerName(_ data: TLSCursor) -> String? {
         var data = data
         guard var list = data.readVector(lengthBytes: 2), data.isEmpty, list.readInteger(bytes: 1) == 0,
             let name = list.readVector(lengthBytes: 2)?.bytes, list.isEmpty, !name.isEmpty, name.count <= 255,
@@ -74,10 +74,10 @@ package struct ClientHello: Equatable, Sendable {
         else { return nil }
         // Strip the trailing dot of a fully qualified name.
         let end = name.count > 1 && name[name.count - 1] == Octet.dot ? name.count - 1 : name.count
-        return String(decoding: name[..<end].map(ASCII.lowered), as: UTF8.self)
+        return String(decoding: name[..<end].map(ASCII.lowercased), as: UTF8.self)
     }
 
-    private static func protocols(_ data: TLSCursor) -> [String]? {
+    private static func alpnProtocols(_ data: TLSCursor) -> [String]? {
         var data = data
         guard var list = data.readVector(lengthBytes: 2), data.isEmpty, !list.isEmpty else { return nil }
         var names: [String] = []

@@ -13,9 +13,9 @@ package struct ClientHelloReader: Sendable {
     /// The maximum ClientHello size in bytes, excluding the handshake header.
     ///
     /// BoringSSL, which serves much of the web, has the same limit.
-    package static let maxLength = 16_384
+    package static let maxClientHelloLength = 16_384
     /// The maximum input size, which stops an endless stream of tiny records.
-    package static let maxBytes = 2 * maxLength
+    package static let maxInputBytes = 2 * maxClientHelloLength
 
     /// The header sizes of a TLS record and of a handshake message, in bytes.
     private static let recordHeaderLength = 5
@@ -38,7 +38,7 @@ package struct ClientHelloReader: Sendable {
             guard bytes.count >= position + Self.recordHeaderLength else { return .incomplete }
             let length = Int(bytes[position + 3]) << 8 | Int(bytes[position + 4])
             let (start, end) = (position + Self.recordHeaderLength, position + Self.recordHeaderLength + length)
-            guard length > 0, length <= Self.maxLength, end <= Self.maxBytes else { return .absent }
+            guard length > 0, length <= Self.maxClientHelloLength, end <= Self.maxInputBytes else { return .absent }
             guard bytes.count >= end else { return .incomplete }
             message += bytes[start..<end]
             position = end
@@ -52,7 +52,7 @@ package struct ClientHelloReader: Sendable {
         guard message.first == 1 else { return .absent }
         guard message.count >= Self.messageHeaderLength else { return nil }
         let length = Int(message[1]) << 16 | Int(message[2]) << 8 | Int(message[3])
-        guard length <= Self.maxLength else { return .absent }
+        guard length <= Self.maxClientHelloLength else { return .absent }
         let end = Self.messageHeaderLength + length
         guard message.count >= end else { return nil }
         let hello = message.withUnsafeBytes {

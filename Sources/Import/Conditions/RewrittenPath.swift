@@ -38,7 +38,7 @@ struct RewrittenPath {
     }
 
     /// The condition, on the original path, under which the rewrite applies.
-    var when: ConditionExpression
+    var appliesWhen: ConditionExpression
     var kind: Kind
     /// The preceding rewrite, if any.
     var earlierRewrites: [Self] = []
@@ -50,7 +50,7 @@ struct RewrittenPath {
             condition.subject != .path
                 || earlierRewrites.allSatisfy { $0.canTranslate(expression) }
                     && condition.patterns.allSatisfy { pattern in
-                        originalPaths(for: pattern).map { before in
+                        originalPathCondition(for: pattern).map { before in
                             earlierRewrites.allSatisfy { $0.canTranslate(before) }
                         }
                             ?? false
@@ -76,13 +76,17 @@ struct RewrittenPath {
         switch expression {
         case .condition(let condition) where condition.subject == .path && canTranslate(expression):
             let plain = ConditionExpression.condition(.path, condition.patterns)
-            let original = ConditionExpression.any(condition.patterns.compactMap(originalPaths)).resolved(.init())
+            let original = ConditionExpression.any(condition.patterns.compactMap(originalPathCondition)).simplified(
+                .init()
+            )
             guard original != plain else { return undoingEarlierRewrites(expression) }
             // Most conditions do not overlap the rewritten paths, so they need no negated term.
-            let isDisjoint = condition.patterns.allSatisfy(isDisjoint)
-            let others = isDisjoint ? undoingEarlierRewrites(plain) : .all([.not(when), undoingEarlierRewrites(plain)])
+            let isDisjoint = condition.patterns.allSatisfy(matchesNoRewrittenPath)
+            let others =
+                isDisjoint ? undoingEarlierRewrites(plain) : .all([.not(appliesWhen), undoingEarlierRewrites(plain)])
             let holds =
-                original == .constant(false) ? others : .any([.all([when, undoingEarlierRewrites(original)]), others])
+                original == .constant(false)
+                ? others : .any([.all([appliesWhen, undoingEarlierRewrites(original)]), others])
             return condition.isNegated ? .not(holds) : holds
         case .not(let inner): return .not(undoingRewrite(in: inner))
         case .all(let parts): return .all(parts.map(undoingRewrite))
@@ -104,7 +108,7 @@ struct RewrittenPath {
     }
 
     /// The original paths that match the pattern after this rewrite, or nil if unknown.
-    private func originalPaths(for pattern: Pattern) -> ConditionExpression? {
+    private func originalPathCondition(for pattern: Pattern) -> ConditionExpression? {
         switch kind {
         case .fixed(let path):
             return .constant(pattern.matches(path) == true)
@@ -122,7 +126,7 @@ struct RewrittenPath {
     }
 
     /// Whether the pattern matches none of the paths that get rewritten.
-    private func isDisjoint(_ pattern: Pattern) -> Bool {
+    private func matchesNoRewrittenPath(_ pattern: Pattern) -> Bool {
         guard case .prefix(let old, _) = kind, [.exact, .prefix].contains(pattern.kind) else { return false }
         let (text, start) = (pattern.caseFolded(pattern.text), pattern.caseFolded(old))
         return !text.hasPrefix(start) && !start.hasPrefix(text)
@@ -134,7 +138,7 @@ extension ImportedRoute {
     var pathRewrite: RewrittenPath.Kind? {
         if let path = settings["rewrite.path"]?.text { return RewrittenPath.Kind(template: path) }
         guard let new = settings["rewrite.path_prefix"]?.text else { return nil }
-        return captures.prefix.map { .prefix(old: $0.withTrailingSlash, new: new.withTrailingSlash) } ?? .other
+        return captures.replacedPrefix.map { .prefix(old: $0.withTrailingSlash, new: new.withTrailingSlash) } ?? .other
     }
 
     /// Combines consecutive path rewrites, if a single rewrite can express them.
@@ -147,7 +151,7 @@ extension ImportedRoute {
         case .prefix(let old, let new):
             settings["rewrite.path"] = nil
             settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutTrailingSlash(new))
-            captures = PathCaptures(prefix: old)
+            captures = PathCaptures(replacedPrefix: old)
         case .other: break
         }
     }

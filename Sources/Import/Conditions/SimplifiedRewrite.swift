@@ -3,7 +3,7 @@ import ApusConfiguration
 /// A regex path rewrite, reduced to the simplest equivalent in Apus.
 struct SimplifiedRewrite {
     var condition: ConditionExpression
-    var target: String
+    var targetPath: String
     /// The new prefix, if only a prefix is replaced.
     var newPrefix: String?
     /// The old prefix, if only a prefix is replaced.
@@ -12,7 +12,7 @@ struct SimplifiedRewrite {
     let pathRegex: String
 
     init(_ expression: String, _ target: String) {
-        self.target = target
+        self.targetPath = target
         self.pathRegex = Pattern(kind: .regexSearch, text: expression).regex
         condition = .condition(.path, [Pattern(kind: .regexSearch, text: expression)])
         let core = expression.trimmingPrefix("^")
@@ -28,14 +28,14 @@ struct SimplifiedRewrite {
     /// The kind of path rewrite, which determines how later path conditions are translated.
     var kind: RewrittenPath.Kind {
         guard let newPrefix, let replacedPrefix else {
-            return .init(template: target.replacing("$uri", with: "${path}"))
+            return .init(template: targetPath.replacing("$uri", with: "${path}"))
         }
         return .prefix(old: replacedPrefix.withTrailingSlash, new: newPrefix.withTrailingSlash)
     }
 
     private mutating func replaceWholePath(_ target: String) {
         guard !target.contains("$1") else { return }
-        (condition, self.target) = (.constant(true), target)
+        (condition, self.targetPath) = (.constant(true), target)
     }
 
     private mutating func replacePrefix(_ core: String) {
@@ -44,12 +44,12 @@ struct SimplifiedRewrite {
         else { return }
         let isWithSlash = match.output.2 == "(/.*)"
         let ending = isWithSlash ? "$1" : "/$1"
-        guard target.hasSuffix(ending), !target.dropLast(2).contains("$"),
+        guard targetPath.hasSuffix(ending), !targetPath.dropLast(2).contains("$"),
             match.output.2 != "(.*)" || match.output.1.hasSuffix("/")
         else {
             return
         }
-        let rest = String(target.dropLast(ending.count))
+        let rest = String(targetPath.dropLast(ending.count))
         newPrefix = rest.isEmpty ? "/" : rest
         let old = MatchBuilder.withoutTrailingSlash(String(match.output.1))
         replacedPrefix = old

@@ -12,7 +12,7 @@ extension EnvoyImporter {
         _ config: YAMLDocument?,
         _ listener: inout ImportedConfig.Listener
     ) -> [RoutingStep] {
-        let hasAuth = jwtConfig != nil || ImportSanitizer.authKeys.contains { listener.settings[$0] != nil }
+        let hasAuth = jwtConfig != nil || ImportSanitizer.authSettingNames.contains { listener.settings[$0] != nil }
         guard !hasAuth else {
             return denyAll(filter, "a listener supports one authentication method: move this filter to the backend")
         }
@@ -34,36 +34,37 @@ extension EnvoyImporter {
         among chains: [YAMLDocument],
         _ listener: inout ImportedConfig.Listener
     ) -> [RoutingStep] {
-        func checks(_ chain: YAMLDocument) -> YAMLDocument? {
+        func clientValidationContext(_ chain: YAMLDocument) -> YAMLDocument? {
             chain.tlsContext?["common_tls_context"].flatMap(validationContext)
         }
-        func isRequired(_ chain: YAMLDocument) -> Bool {
+        func requiresClientCertificate(_ chain: YAMLDocument) -> Bool {
             chain.tlsContext?["require_client_certificate"]?.isTrue ?? false
         }
-        func rejection(_ text: String, _ line: Int, _ advice: String) -> [RoutingStep] {
+        func denySteps(_ text: String, _ line: Int, _ advice: String) -> [RoutingStep] {
             [.route(.constant(true), .status(403, comments: [remarks.add(.denied, text, at: position(line), advice)]))]
         }
-        guard let own = checks(chain) else { return [] }
+        guard let own = clientValidationContext(chain) else { return [] }
         let common = chain.tlsContext?["common_tls_context"]
         let entries =
             own.entries + (common?["combined_validation_context", "default_validation_context"]?.entries ?? [])
         if let narrow = entries.first(where: { $0.key.contains("subject_alt_name") || $0.key.hasPrefix("verify_cert") })
         {
-            return rejection(
+            return denySteps(
                 narrow.key,
                 narrow.line,
                 "Apus accepts any client certificate from the CA: check its identity in the backend"
             )
         }
-        let authorities = chains.compactMap { checks($0)?["trusted_ca", "filename"]?.text }
+        let authorities = chains.compactMap { clientValidationContext($0)?["trusted_ca", "filename"]?.text }
         if let last = authorities.last, own["trusted_ca", "filename"]?.text != last {
-            return rejection(
+            return denySteps(
                 "trusted_ca",
                 own.line,
                 "a listener has one client CA: give this chain a separate address"
             )
         }
-        guard isRequired(chain), !chains.allSatisfy(isRequired), !authorities.isEmpty else { return [] }
+        guard requiresClientCertificate(chain), !chains.allSatisfy(requiresClientCertificate), !authorities.isEmpty
+        else { return [] }
         listener.settings["tls.client_certificates.mode"] = "optional"
         let advice = "Apus denies clients without a certificate after the handshake; a TCP route denies all clients"
         remarks.add(.changed, "require_client_certificate", at: position(chain.line), advice)

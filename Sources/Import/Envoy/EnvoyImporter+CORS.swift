@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// The `cors` setting for a policy, or nil if none of its origins can be expressed.
-    func cors(_ policy: YAMLDocument) -> Setting? {
+    func corsSetting(_ policy: YAMLDocument) -> Setting? {
         var origins: [String] = []
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.origins(of: match)

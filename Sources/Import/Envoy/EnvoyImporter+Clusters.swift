@@ -5,9 +5,9 @@ import ApusConfiguration
 extension EnvoyImporter {
     /// Imports an Envoy cluster as a pool, tolerating missing fields.
     func readCluster(_ cluster: YAMLDocument) {
-        let index = site.findOrAddPool(named: NameSanitizer.sanitize(cluster["name"]?.text ?? "web"))
-        var pool = site.pools[index]
-        pool.comments = reportDirectives(cluster, "cluster")
+        let index = importedConfig.findOrAddPool(named: NameSanitizer.sanitize(cluster["name"]?.text ?? "web"))
+        var pool = importedConfig.pools[index]
+        pool.comments = reportUnsupportedFields(cluster, "cluster")
         let algorithms = [
             "LEAST_REQUEST": "least_connections", "RANDOM": "random", "RING_HASH": "consistent_hash",
             "MAGLEV": "maglev",
@@ -50,7 +50,7 @@ extension EnvoyImporter {
         if let healthy {
             pool.settings["panic_threshold"] = healthy == 0 ? "off" : .text("\(100 - min(max(Int(healthy), 1), 99))")
         } else if pool.settings["health_check"] != nil {
-            site.addDefaults(["panic_threshold": "50"], to: &pool.settings)
+            importedConfig.addDefaults(["panic_threshold": "50"], to: &pool.settings)
         }
         if let window = cluster["slow_start_config", "slow_start_window"]?.duration,
             pool.settings["health_check"] != nil
@@ -59,8 +59,8 @@ extension EnvoyImporter {
         }
         readTLS(cluster, &pool)
         readResolver(of: cluster)
-        site.addDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
-        site.pools[index] = pool
+        importedConfig.addDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
+        importedConfig.pools[index] = pool
     }
 
     /// Imports the DNS servers and refresh interval.
@@ -76,7 +76,7 @@ extension EnvoyImporter {
             ("resolver.interval", level["dns_refresh_rate"]?.duration),
         ]
         for case (let key, let value?) in values {
-            if site.settings[key] == nil { site.settings[key] = value }
+            if importedConfig.settings[key] == nil { importedConfig.settings[key] = value }
             let advice = "\(key) applies to all pools; the first value in the file is used"
             remarks.add(.changed, "name servers", at: position(level.line), advice)
         }

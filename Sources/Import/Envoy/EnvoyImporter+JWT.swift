@@ -16,11 +16,11 @@ extension EnvoyImporter {
         }
         if let own = levels.lazy.compactMap({ $0["typed_per_filter_config"]?.filterConfig("jwt_authn") }).first {
             if own["disabled"]?.isTrue ?? false { return .route(when, route) }
-            return .route(when, requiringJWT(route, for: requirement(of: own) ?? own))
+            return .route(when, requiringJWT(route, for: jwtRequirement(of: own) ?? own))
         }
         var steps: [RoutingStep] = []
         for rule in jwtConfig["rules"]?.elements ?? [] {
-            let wanted = requirement(of: rule)
+            let wanted = jwtRequirement(of: rule)
             let prefix = rule["match", "prefix"]?.text
             // A rule that requires no token must match exactly the same paths as in Envoy.
             let applies = condition(rule["match"], allowsPartialSegment: wanted == nil && prefix != "/")
@@ -38,7 +38,7 @@ extension EnvoyImporter {
     /// Resolves the JWT requirement of a `jwt_authn` rule.
     ///
     /// Returns nil if the rule requires no token. An undefined `requirement_name` is returned unresolved.
-    private func requirement(of rule: YAMLDocument) -> YAMLDocument? {
+    private func jwtRequirement(of rule: YAMLDocument) -> YAMLDocument? {
         let name = rule["requirement_name"]
         let wanted = name.map { jwtConfig?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
         return wanted.flatMap { $0.text == nil && $0.entries.isEmpty ? nil : $0 }
@@ -63,7 +63,7 @@ extension EnvoyImporter {
             return jwtRejectionRoute(provider, "save the keys to a file and set jwt.jwks_file")
         }
         var route = route
-        route.comments += reportDirectives(provider, "provider")
+        route.comments += reportUnsupportedFields(provider, "provider")
         let difference = "redirects and unmatched requests do not require a token"
         remarks.add(.changed, "jwt_authn", at: position(jwtConfig?.line ?? provider.line), difference)
         guard route.target["redirect"] == nil else { return route }

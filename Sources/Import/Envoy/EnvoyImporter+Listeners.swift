@@ -8,26 +8,26 @@ extension EnvoyImporter {
             remarks.add(.notImported, "listener", at: position(document.line), "no supported listen address")
             return
         }
-        var comments = reportDirectives(document, "listener")
+        var comments = reportUnsupportedFields(document, "listener")
         let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
         if isUDP {
             let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
             comments.append(remarks.add(.notImported, "listener for UDP", at: position(document.line), advice))
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
-            site.hasListeners = true
-            return site.comments += comments
+            importedConfig.sourceDefinesListeners = true
+            return importedConfig.comments += comments
         }
         let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
         var listener = ImportedConfig.Listener(
-            name: NameSanitizer.uniqueName(name, taken: site.listeners.map(\.name)),
+            name: NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name)),
             address: address.text
         )
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
         var steps: [RoutingStep] = []
         var isSecure = false
         for chain in chains {
-            comments += reportDirectives(chain, "filter_chain")
+            comments += reportUnsupportedFields(chain, "filter_chain")
             if readTLS(chain, &listener) { isSecure = true }
             let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
             let others = self.nonSNIConditions(chain["filter_chain_match"])
@@ -40,7 +40,7 @@ extension EnvoyImporter {
                     steps.append(.group(.all([Self.hostnameCondition(names, .host), others]).simplified, inner))
                 case "tcp_proxy":
                     listener.kind = .tcp
-                    comments += reportDirectives(config, "tcp_proxy")
+                    comments += reportUnsupportedFields(config, "tcp_proxy")
                     listener.settings["timeouts.idle"] = config["idle_timeout"]?.duration ?? "1h"
                     if let clusters = tcpCluster(of: config) {
                         let when = ConditionExpression.all([Self.hostnameCondition(names, .serverName), others])
@@ -69,8 +69,10 @@ extension EnvoyImporter {
         listener.comments = comments
         listener.acceptsIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
         let info = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
-        listener.routes = RouteAssembler(listenerInfo: info, kind: listener.kind, remarks: remarks).routes(of: steps)
-        site.listeners.append(listener)
+        listener.routes = RouteAssembler(listenerInfo: info, listenerProtocol: listener.kind, remarks: remarks).routes(
+            of: steps
+        )
+        importedConfig.listeners.append(listener)
     }
 
     /// The cluster that a `tcp_proxy` filter sends connections to.
@@ -186,20 +188,20 @@ extension EnvoyImporter {
     private func readConnectionManager(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener)
         -> [RoutingStep]
     {
-        listener.comments += reportDirectives(manager, "http_connection_manager")
+        listener.comments += reportUnsupportedFields(manager, "http_connection_manager")
         listener.settings["timeouts.idle"] =
             (manager["common_http_protocol_options", "idle_timeout"] ?? manager["idle_timeout"])?.duration
         listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.duration
         let size = manager["max_request_headers_kb"]?.text.flatMap(Int.init)
         listener.settings["limits.header_size"] = size.map { .text("\(min($0, 1_024))KiB") }
-        site.addDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
-        listener.settings["upgrades"] = Self.upgrades(manager)
-        site.addDefaults(["upgrades": "off"], to: &listener.settings)
+        importedConfig.addDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
+        listener.settings["upgrades"] = Self.allowedUpgrades(manager)
+        importedConfig.addDefaults(["upgrades": "off"], to: &listener.settings)
         if manager["generate_request_id"]?.text != "false" {
-            site.addDefaults(["request_id": "true"], to: &listener.settings)
+            importedConfig.addDefaults(["request_id": "true"], to: &listener.settings)
         }
         // By default Envoy passes the client's forwarding headers through.
-        if !(manager["use_remote_address"]?.isTrue ?? false) { site.passesForwardedHeaders = true }
+        if !(manager["use_remote_address"]?.isTrue ?? false) { importedConfig.passesForwardedHeaders = true }
         for log in manager["access_log"]?.elements ?? [] {
             let config = log["typed_config"] ?? log["config"]
             let path = config?["path"]?.text
@@ -212,7 +214,7 @@ extension EnvoyImporter {
                 )
             }
             let isOut = path == nil || path == "/dev/stdout"
-            site.settings["log.access"] =
+            importedConfig.settings["log.access"] =
                 isOut ? "stdout" : .text("/var/log/apus/\(path?.split(separator: "/").last ?? "access.log")")
         }
         if let hops = manager["xff_num_trusted_hops"], hops.text != "0" {
@@ -227,16 +229,16 @@ extension EnvoyImporter {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
         var steps: [RoutingStep] = []
-        (jwtConfig, hasCORS) = (nil, false)
+        (jwtConfig, hasCORSFilter) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.readHTTPFilter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
-        listener.comments += reportDirectives(routes, "route_config")
+        listener.comments += reportUnsupportedFields(routes, "route_config")
         streamIdleTimeout = manager["stream_idle_timeout"]?.duration
         return steps + virtualHostSteps(routes, listener)
     }
 
     /// The allowed upgrade protocols, or nil if none are configured.
-    static func upgrades(_ level: YAMLDocument) -> Setting? {
+    static func allowedUpgrades(_ level: YAMLDocument) -> Setting? {
         guard let all = level["upgrade_configs"]?.elements else { return nil }
         let names = all.filter { $0["enabled"]?.text != "false" }.compactMap { $0["upgrade_type"]?.text?.lowercased() }
         return names.isEmpty ? "off" : .list(names.map { .text($0) })
@@ -246,10 +248,10 @@ extension EnvoyImporter {
         let text = filter["name"]?.text ?? "filter"
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
-        switch EnvoyFieldTable.filterRules[name] {
+        switch EnvoyFieldTable.httpFilterRules[name] {
         case .handled, .mappedKey:
-            if let config, EnvoyFieldTable.nestedFields[name] != nil {
-                listener.comments += reportDirectives(config, name)
+            if let config, EnvoyFieldTable.supportedNestedFields[name] != nil {
+                listener.comments += reportUnsupportedFields(config, name)
             }
             if let passes = config?["pass_through_mode"], passes.isTrue {
                 remarks.add(.changed, "pass_through_mode", at: position(passes.line), "Apus responds with 200 itself")
@@ -269,7 +271,7 @@ extension EnvoyImporter {
             if ["jwt_authn", "basic_auth", "ext_authz"].contains(name) {
                 return readAuthFilter(name, filter, config, &listener)
             }
-            if name == "cors" { hasCORS = true }
+            if name == "cors" { hasCORSFilter = true }
             if ["compressor", "gzip"].contains(name) { listener.settings["compression"] = "true" }
             if name == "health_check",
                 let path = config?["headers"]?.elements.first.flatMap(Self.matcherPatterns)?.first,

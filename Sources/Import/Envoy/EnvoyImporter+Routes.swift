@@ -6,15 +6,17 @@ extension EnvoyImporter {
     /// The routing steps for all virtual hosts, most specific domain first.
     func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
         let hosts = config["virtual_hosts"]?.elements ?? []
-        func rank(_ host: YAMLDocument) -> Int {
+        func domainMatchOrder(_ host: YAMLDocument) -> Int {
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             return domains.map { $0 == "*" ? 2_000 : $0.contains("*") ? 1_000 - $0.count : 0 }.max() ?? 2_000
         }
-        let ordered = hosts.enumerated().sorted { (rank($0.element), $0.offset) < (rank($1.element), $1.offset) }.map(
+        let ordered = hosts.enumerated().sorted {
+            (domainMatchOrder($0.element), $0.offset) < (domainMatchOrder($1.element), $1.offset)
+        }.map(
             \.element
         )
         return ordered.map { host in
-            let comments = reportDirectives(host, "virtual_host")
+            let comments = reportUnsupportedFields(host, "virtual_host")
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             let isAny = domains.isEmpty || domains.contains("*")
             var steps: [RoutingStep] = []
@@ -31,7 +33,7 @@ extension EnvoyImporter {
                 route.target["redirect.scheme"] = "https"
                 steps.append(.route(.not(.secure), route))
             }
-            for route in host["routes"]?.elements ?? [] { steps.append(step(route, host, config, listener)) }
+            for route in host["routes"]?.elements ?? [] { steps.append(routingStep(route, host, config, listener)) }
             // Respond with 404 if no route of the virtual host matches, instead of falling through to other hosts.
             if !isAny { steps.append(.route(.constant(true), .status(404))) }
             return .group(
@@ -41,7 +43,7 @@ extension EnvoyImporter {
         }
     }
 
-    private func step(
+    private func routingStep(
         _ document: YAMLDocument,
         _ host: YAMLDocument,
         _ config: YAMLDocument,
@@ -49,7 +51,8 @@ extension EnvoyImporter {
     ) -> RoutingStep {
         for level in [config, host, document] { reportPerFilterConfig(of: level) }
         let comments =
-            reportDirectives(document, "route") + (document["match"].map { reportDirectives($0, "match") } ?? [])
+            reportUnsupportedFields(document, "route")
+            + (document["match"].map { reportUnsupportedFields($0, "match") } ?? [])
         var route = ImportedRoute(target: Settings())
         if let response = document["direct_response"] {
             route = .status(response["status"]?.text.flatMap(Int.init) ?? 200)
@@ -57,8 +60,8 @@ extension EnvoyImporter {
                 .map { .text($0) }
             if route.target["respond.body"] != nil { route.target["respond.headers.content-type"] = "text/plain" }
         } else if let redirect = document["redirect"] {
-            route.target["redirect"] = Self.redirect(redirect)
-            route.comments = reportDirectives(redirect, "redirect")
+            route.target["redirect"] = Self.redirectSetting(redirect)
+            route.comments = reportUnsupportedFields(redirect, "redirect")
         } else if let action = document["route"] {
             route = self.readRouteAction(action, of: host, document["match"], &route)
         } else {
@@ -75,10 +78,10 @@ extension EnvoyImporter {
             route.target["respond.headers"] = nil
         }
         if isAuthDisabled([document, host], listener) { route.settings["basic_auth"] = "off" }
-        if route.isProxied, hasCORS {
+        if route.isProxied, hasCORSFilter {
             let ofAction = document["route", "cors"]
             let policy = [document, host].lazy.compactMap { $0["typed_per_filter_config"]?.filterConfig("cors") }.first
-            route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(cors)
+            route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(corsSetting)
         }
         route.comments = comments + route.comments
         route.origin = ImportedRoute.Origin(directive: "route", position: position(document.line))
@@ -117,19 +120,19 @@ extension EnvoyImporter {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [ConditionExpression] = []
-        func path(_ kind: Pattern.Kind, _ text: String?) {
+        func addPathCondition(_ kind: Pattern.Kind, _ text: String?) {
             guard let text, !(kind == .prefix && text == "/") else { return }
             parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
         }
         let prefix = match["prefix"]?.text
         if allowsPartialSegment {
-            path(.whole, prefix.map { Pattern.escaped($0) + "(.*)" })
+            addPathCondition(.whole, prefix.map { Pattern.escaped($0) + "(.*)" })
         } else {
-            path(.prefix, prefix)
+            addPathCondition(.prefix, prefix)
         }
-        path(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
-        path(.exact, match["path"]?.text)
-        path(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
+        addPathCondition(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
+        addPathCondition(.exact, match["path"]?.text)
+        addPathCondition(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
         if match["grpc"] != nil {
             parts.append(.condition(.header("content-type"), [Pattern(kind: .prefix, text: "application/grpc")]))
         }
@@ -188,7 +191,7 @@ extension EnvoyImporter {
     )
         -> ImportedRoute
     {
-        route.comments = reportDirectives(action, "action")
+        route.comments = reportUnsupportedFields(action, "action")
         if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.sanitize(cluster)) }
         let shares = (action["weighted_clusters", "clusters"]?.elements ?? []).compactMap { share -> Setting? in
             guard let name = share["name"]?.text else { return nil }
@@ -225,20 +228,20 @@ extension EnvoyImporter {
             route.settings["rewrite.host"] = .text(name)
         }
         if action["auto_host_rewrite"]?.isTrue ?? false, let pool = route.pools.first,
-            let backend = site.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements.first
+            let backend = importedConfig.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements.first
         {
             let address = backend.text ?? backend.settings["address"]?.text
             route.settings["rewrite.host"] = address.map { .text(String($0.prefix { $0 != ":" })) }
         }
-        route.settings["upgrades"] = Self.upgrades(action)
+        route.settings["upgrades"] = Self.allowedUpgrades(action)
         if let policy = action["retry_policy"] ?? host["retry_policy"] {
-            route.settings["retries"] = retries(policy)
+            route.settings["retries"] = retrySetting(policy)
         }
         if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamIdleTimeout }
-        site.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
+        importedConfig.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
         if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
             route.settings["mirror.pool"] = .text(NameSanitizer.sanitize(cluster))
-            route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.percent)
+            route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.wholePercentage)
         }
         readHashKey(action, route)
         return route
@@ -273,7 +276,7 @@ extension EnvoyImporter {
     }
 
     /// Converts a fractional percent to a whole percentage of at least 1.
-    private static func percent(_ share: YAMLDocument) -> Setting? {
+    private static func wholePercentage(_ share: YAMLDocument) -> Setting? {
         let units = ["HUNDRED": 1.0, "TEN_THOUSAND": 100, "MILLION": 10_000]
         guard let unit = units[share["denominator"]?.text ?? "HUNDRED"],
             let count = share["numerator"]?.text.flatMap(Double.init), count < 100 * unit
@@ -281,7 +284,7 @@ extension EnvoyImporter {
         return .text("\(max(1, Int(count / unit)))")
     }
 
-    private func retries(_ policy: YAMLDocument) -> Setting {
+    private func retrySetting(_ policy: YAMLDocument) -> Setting {
         var reasons: [Setting] = []
         for reason in (policy["retry_on"]?.text ?? "").split(separator: ",").map({ $0.drop { $0 == " " } }) {
             switch reason {
@@ -307,14 +310,14 @@ extension EnvoyImporter {
         let count = policy["num_retries"]?.text.flatMap(Int.init) ?? 1
         settings["attempts"] = .text("\(min(count + 1, ValueConversion.maxAttempts))")
         if count >= ValueConversion.maxAttempts {
-            let advice = ValueConversion.attemptAdvice
+            let advice = ValueConversion.maxAttemptsAdvice
             remarks.add(.changed, "num_retries: \(count)", at: position(policy.line), advice)
         }
         settings["per_try_timeout"] = policy["per_try_timeout"]?.duration
         return .mapping(settings)
     }
 
-    private static func redirect(_ redirect: YAMLDocument) -> Setting {
+    private static func redirectSetting(_ redirect: YAMLDocument) -> Setting {
         var settings = Settings()
         settings["scheme"] =
             redirect["https_redirect"]?.isTrue ?? false ? "https" : redirect["scheme_redirect"]?.text.map { .text($0) }

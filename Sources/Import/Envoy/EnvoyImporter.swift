@@ -57,7 +57,7 @@ extension YAMLDocument {
 final class EnvoyImporter {
     let remarks: RemarkCollector
     /// The configuration imported so far.
-    var site = ImportedConfig()
+    var importedConfig = ImportedConfig()
     /// The file that is being read.
     private var currentFile = ""
     /// Maps generated for use in templates.
@@ -71,7 +71,7 @@ final class EnvoyImporter {
     /// Whether the CORS filter is enabled.
     ///
     /// Without it, Envoy ignores CORS policies.
-    var hasCORS = false
+    var hasCORSFilter = false
     /// The `hash_key` from the routes' hash policy, by pool name.
     var hashKeysByPool: [String: Setting] = [:]
 
@@ -86,20 +86,20 @@ final class EnvoyImporter {
                 throw Importer.Failure(lines: error.errors.map(\.description))
             }
         }
-        site.add(maps: generatedMaps.mapsByName)
-        site.noteMatchDifferences(of: "Envoy")
-        if site.listeners.contains(where: { $0.kind == .http }) {
-            site.comments += [
+        importedConfig.add(maps: generatedMaps.mapsByName)
+        importedConfig.noteMatchDifferences(of: "Envoy")
+        if importedConfig.listeners.contains(where: { $0.kind == .http }) {
+            importedConfig.comments += [
                 "No x-envoy-* headers are sent to backends or clients.",
                 "timeouts.response ends when the response starts; Envoy's timeout covered the whole response.",
             ]
         }
-        for index in site.pools.indices {
-            let algorithm = site.pools[index].settings["algorithm"]?.text
+        for index in importedConfig.pools.indices {
+            let algorithm = importedConfig.pools[index].settings["algorithm"]?.text
             guard ["consistent_hash", "maglev"].contains(algorithm) else { continue }
-            site.pools[index].settings["hash_key"] = hashKeysByPool[site.pools[index].name]
+            importedConfig.pools[index].settings["hash_key"] = hashKeysByPool[importedConfig.pools[index].name]
         }
-        return site
+        return importedConfig
     }
 
     private func read(_ document: YAMLDocument) {
@@ -112,7 +112,7 @@ final class EnvoyImporter {
         if document["static_resources"] == nil, parts.contains(where: { document[$0] != nil }) {
             return readCluster(document.withReindentedHealthCheck)
         }
-        site.comments += reportDirectives(document, "bootstrap")
+        importedConfig.comments += reportUnsupportedFields(document, "bootstrap")
         readResolver(of: document)
         let resources = document["static_resources"] ?? document
         for secret in resources["secrets"]?.elements ?? [] { secrets[secret["name"]?.text ?? ""] = secret }
@@ -126,7 +126,7 @@ final class EnvoyImporter {
     /// Recursively reports the fields of an Envoy protobuf message that are not imported exactly.
     ///
     /// Returns comments for the generated configuration.
-    func reportDirectives(_ document: YAMLDocument, _ message: String) -> [String] {
+    func reportUnsupportedFields(_ document: YAMLDocument, _ message: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
             let rule = EnvoyFieldTable.rule(for: entry.key, of: message)
             if let remark = DirectiveRule.remark(rule, entry.key, [entry.document.text ?? ""], at: position(entry.line))
@@ -134,7 +134,7 @@ final class EnvoyImporter {
                 return remarks.add([remark])
             }
             guard let part = EnvoyFieldTable.nestedMessage(entry.key, of: message) else { return [] }
-            return entry.document.elements.flatMap { reportDirectives($0, part) }
+            return entry.document.elements.flatMap { reportUnsupportedFields($0, part) }
         }
     }
 

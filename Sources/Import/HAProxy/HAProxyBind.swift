@@ -20,7 +20,7 @@ struct HAProxyBind {
         var unsupportedOptions: [(String, DirectiveRule?)] = []
         while let word = rest.popFirst() {
             let option = HAProxyKeywordTable.bindOptions[word]
-            if option?.hasValue ?? false, let value = rest.popFirst() {
+            if option?.takesValue ?? false, let value = rest.popFirst() {
                 options[word, default: []].append(value)
             } else {
                 flags.insert(word)
@@ -66,5 +66,5 @@ struct HAProxyBind {
     }
 
     /// Whether the bind uses TLS.
-    var isSecure: Bool { flags.contains("ssl") }
+    var usesTLS: Bool { flags.contains("ssl") }
 }

@@ -14,7 +14,7 @@ struct HAProxyConditions {
     /// Lines with the same name are ORed.
     private var acls: [String: [[String]]] = [:]
     /// The file and line where the HAProxy section begins.
-    private let position: FilePosition
+    private let sectionPosition: FilePosition
     /// Whether the section is in TCP mode.
     private let isTCP: Bool
 
@@ -27,10 +27,10 @@ struct HAProxyConditions {
         self.maps = maps
         self.remarks = remarks
         self.readPatternFile = readPatternFile
-        position = section.position
+        sectionPosition = section.position
         isTCP = section.listenerKind == .tcp
         for line in section.lines {
-            if line.name == "acl", let name = line.arguments.first {
+            if line.keyword == "acl", let name = line.arguments.first {
                 acls[name, default: []].append(Array(line.arguments.dropFirst()))
             }
         }
@@ -97,7 +97,7 @@ struct HAProxyConditions {
             remarks.add(
                 .notImported,
                 "$\(variable)",
-                at: position,
+                at: sectionPosition,
                 "an ACL uses this environment variable: set it and import again"
             )
             return .unknown(words.joined(separator: " "))
@@ -158,7 +158,12 @@ struct HAProxyConditions {
     /// Evaluates `nbsrv` or `srv_is_up`, assuming that the servers are up.
     private func serverCountCondition(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression {
         let advice = "evaluated as if backends are up; for failover, add backends with backup: true"
-        remarks.add(.changed, "\(fetch.name)(\(fetch.argument)) \(values.joined(separator: " "))", at: position, advice)
+        remarks.add(
+            .changed,
+            "\(fetch.name)(\(fetch.argument)) \(values.joined(separator: " "))",
+            at: sectionPosition,
+            advice
+        )
         let wantsFew =
             ["lt", "le"].contains(values.first) || values.last == "0" && !["gt", "ge"].contains(values.first)
         return .constant(!wantsFew)
@@ -198,7 +203,7 @@ struct HAProxyConditions {
             let field = Condition.Subject.header(name)
             return isNone ? .not(.condition(field, [.anything])) : isAny ? .condition(field, [.anything]) : nil
         }
-        var known = fetch.subject
+        var known = fetch.conditionSubject
         // After TLS termination, the Host header repeats the SNI name.
         if known == .serverName, !isTCP { known = .host }
         // These samples include the query string, so only a prefix match can be translated to a path match.
@@ -208,7 +213,7 @@ struct HAProxyConditions {
             return nil
         }
         if known == .path, let length = Self.lengthPattern(fetch, values) { return .condition(.path, [length]) }
-        guard let subject = known ?? maps.name(of: fetch).map({ .map($0) }) else { return nil }
+        guard let subject = known ?? maps.mapName(of: fetch).map({ .map($0) }) else { return nil }
         if fetch.matchMethod == "found" { return .condition(subject, [.anything]) }
         if ["bool", "int", "len", "ip", "bin"].contains(fetch.matchMethod) { return nil }
         // A client can put any address in a header, so this is not a test of the client's IP.

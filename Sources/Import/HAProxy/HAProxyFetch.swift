@@ -48,15 +48,17 @@ struct HAProxyFetch {
     static let portStrippingConverters: Set = ["field(1,:)", "host_only"]
 
     /// The equivalent request attribute in Apus, or nil if there is none.
-    var subject: Condition.Subject? {
+    var conditionSubject: Condition.Subject? {
         let others = converters.filter { !["lower", "upper"].contains($0) }
-        guard others.isEmpty || unconvertedSubject == .host && others.allSatisfy(Self.portStrippingConverters.contains)
+        guard
+            others.isEmpty
+                || subjectIgnoringConverters == .host && others.allSatisfy(Self.portStrippingConverters.contains)
         else { return nil }
-        return unconvertedSubject
+        return subjectIgnoringConverters
     }
 
     /// The request attribute, ignoring converters.
-    private var unconvertedSubject: Condition.Subject? {
+    private var subjectIgnoringConverters: Condition.Subject? {
         let field = argument.split(separator: ",").first.map(String.init)?.lowercased() ?? ""
         switch name {
         case "hdr", "req.hdr", "req.fhdr", "fhdr", "hdr_ip", "req.hdr_ip":

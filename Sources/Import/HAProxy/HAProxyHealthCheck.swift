@@ -24,7 +24,7 @@ struct HAProxyHealthCheck {
         if settings["timeout"] == nil { settings["timeout"] = settings["interval"] }
         settings["healthy_threshold"] = server.options["rise"].map { .text($0) }
         settings["unhealthy_threshold"] = server.options["fall"].map { .text($0) }
-        readPort(server, &settings, remarks)
+        readCheckAddressAndTLS(server, &settings, remarks)
         for option in ["fastinter", "downinter"] where server.options[option] != nil {
             let text = "\(option) of server \(server.name)"
             remarks.add(
@@ -47,7 +47,8 @@ struct HAProxyHealthCheck {
     }
 
     /// Imports the check's address, port and TLS options.
-    private func readPort(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
+    private func readCheckAddressAndTLS(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector)
+    {
         if let host = server.options["addr"] {
             let advice = "health checks use the backend's address"
             remarks.add(.changed, "addr \(host) of server \(server.name)", at: server.line.position, advice)
@@ -145,8 +146,8 @@ struct HAProxyHealthCheck {
             remarks.add(.changed, last.text, at: last.position, "Apus health checks only open a connection")
             return
         }
-        let sent = section.lines.filter { $0.name.hasPrefix("tcp-check send") }.compactMap { line in
-            decodePayload(line.arguments.prefix(1), as: line.name == "tcp-check send" ? "string" : "binary")
+        let sent = section.lines.filter { $0.keyword.hasPrefix("tcp-check send") }.compactMap { line in
+            decodePayload(line.arguments.prefix(1), as: line.keyword == "tcp-check send" ? "string" : "binary")
         }.flatMap { $0 }
         if !sent.isEmpty { setPayload(sent, to: "send", &settings) }
         setPayload(response, to: "expect", &settings)

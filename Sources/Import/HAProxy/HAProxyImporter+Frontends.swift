@@ -10,23 +10,23 @@ extension HAProxyImporter {
         if binds.isEmpty {
             binds = HAProxyBind.parseAll(Array(section.arguments.dropFirst().filter { $0.contains(":") }))
         }
-        let comments = reportDirectives(section)
+        let comments = reportUnsupportedDirectives(section)
         let hasBackend = ["use_backend", "default_backend", "server", "server-template"].contains {
             section.lastLine($0) != nil
         }
         if !hasBackend,
             let stats = section.lines.first(where: {
-                $0.name.hasPrefix("stats ") || $0.name == "http-request use-service"
+                $0.keyword.hasPrefix("stats ") || $0.keyword == "http-request use-service"
             })
         {
             let advice = "no listener is created; use apus top, apus pools or the admin API"
-            site.comments.append(
+            importedConfig.comments.append(
                 remarks.add(.notImported, "\(section.kind) \(section.name): \(stats.text)", at: stats.position, advice)
             )
-            site.hasListeners = true
+            importedConfig.sourceDefinesListeners = true
             return
         }
-        site.hasListeners = true
+        importedConfig.sourceDefinesListeners = true
         for line in section.allLines("bind") where HAProxyBind.parseAll(line.arguments).isEmpty {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
@@ -34,12 +34,12 @@ extension HAProxyImporter {
             remarks.add(isQUIC ? .changed : .notImported, line.text, at: line.position, advice)
         }
         let kind = section.listenerKind
-        let steps = steps(of: section)
+        let steps = routingSteps(of: section)
         for (index, bind) in binds.enumerated() {
             let port = bind.port.map { "\($0)" } ?? "unix"
             let name = NameSanitizer.uniqueName(
                 index == 0 ? section.name : "\(section.name)-\(port)",
-                taken: site.listeners.map(\.name)
+                taken: importedConfig.listeners.map(\.name)
             )
             var listener = ImportedConfig.Listener(
                 name: name,
@@ -47,17 +47,19 @@ extension HAProxyImporter {
                 address: bind.address,
                 comments: index == 0 ? comments : []
             )
-            if kind == .http, !bind.isSecure, ["0.0.0.0:80", "[::]:80"].contains(bind.address) {
+            if kind == .http, !bind.usesTLS, ["0.0.0.0:80", "[::]:80"].contains(bind.address) {
                 listener.settings["socket"] = "http"
             }
             listener.acceptsIPv4 = !bind.flags.contains("v6only")
             readSettings(of: &listener, section, bind)
-            let info = ConditionExpression.ListenerInfo(isSecure: bind.isSecure, port: bind.port)
-            listener.routes = RouteAssembler(listenerInfo: info, kind: kind, remarks: remarks).routes(of: steps)
+            let info = ConditionExpression.ListenerInfo(isSecure: bind.usesTLS, port: bind.port)
+            listener.routes = RouteAssembler(listenerInfo: info, listenerProtocol: kind, remarks: remarks).routes(
+                of: steps
+            )
             if kind == .tcp { listener.hoistLimits(of: steps) }
             listener.substituteListenPort(bind.port)
             for (option, rule) in bind.unsupportedOptions { reportBindOption(option, rule, section, &listener) }
-            site.listeners.append(listener)
+            importedConfig.listeners.append(listener)
         }
         if binds.isEmpty {
             remarks.add(
@@ -111,7 +113,7 @@ extension HAProxyImporter {
     /// The steps for requests that match no `use_backend`.
     private func defaultBackendSteps(_ section: HAProxySection) -> [RoutingStep] {
         if let line = section.lastLine("default_backend"), let name = line.arguments.first {
-            return steps(toBackend: name, line)
+            return routingSteps(toBackend: name, line)
         }
         guard section.hasServers else {
             // Without a default backend, unmatched HTTP requests get a 503.
@@ -122,7 +124,7 @@ extension HAProxyImporter {
         return [.route(.constant(true), route)]
     }
 
-    private func steps(of section: HAProxySection) -> [RoutingStep] {
+    private func routingSteps(of section: HAProxySection) -> [RoutingStep] {
         let rules = rules(section)
         let others = defaultBackendSteps(section)
         var routing: [RoutingStep] = []
@@ -155,7 +157,7 @@ extension HAProxyImporter {
     /// They match by prefix, so that stats requests are never proxied.
     private func statsPageSteps(of section: HAProxySection) -> [RoutingStep] {
         guard section.listenerKind == .http, let path = section.statsPath,
-            let line = section.lastLine("stats uri") ?? section.statisticsLine
+            let line = section.lastLine("stats uri") ?? section.statsPageLine
         else { return [] }
         remarks.add(.returns501, line.text, at: line.position, "use apus top, apus pools or the admin API")
         var when = ConditionExpression.condition(.path, [Pattern(kind: .prefix, text: path)])
@@ -166,7 +168,7 @@ extension HAProxyImporter {
         return [.route(when, .status(501))]
     }
 
-    func steps(toBackend name: String, _ line: HAProxyLine) -> [RoutingStep] {
+    func routingSteps(toBackend name: String, _ line: HAProxyLine) -> [RoutingStep] {
         var route = ImportedRoute.pool(Self.poolName(name))
         route.origin = line.origin
         guard let backend = backendSections[name] else { return [.route(.constant(true), route)] }
@@ -192,13 +194,13 @@ extension HAProxyImporter {
     private func makePool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
         guard let name = line.arguments.first,
             let server = backend.allLines("server").first(where: { $0.arguments.first == name }),
-            var pool = site.pools.first(where: { $0.name == Self.poolName(backend.name) })
+            var pool = importedConfig.pools.first(where: { $0.name == Self.poolName(backend.name) })
         else { return nil }
         let address = HAProxyServer(server, common: []).address
         pool.name = NameSanitizer.sanitize("\(pool.name)-\(name)")
         pool.settings["backends"] = [.text(address)]
         pool.comments = []
-        site.pools[site.findOrAddPool(named: pool.name)] = pool
+        importedConfig.pools[importedConfig.findOrAddPool(named: pool.name)] = pool
         return pool.name
     }
 
@@ -207,10 +209,10 @@ extension HAProxyImporter {
     /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
     private func readTrustedProxies(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {
         for line in section.allLines("option forwardfor") where line.arguments.contains("if-none") {
-            site.passesForwardedHeaders = true
+            importedConfig.passesForwardedHeaders = true
         }
         guard let line = section.lastLine("http-request set-src") else { return }
-        let field = HAProxyFetch(line.arguments.first ?? "").subject
+        let field = HAProxyFetch(line.arguments.first ?? "").conditionSubject
         guard [.header("x-forwarded-for"), .header("x-real-ip")].contains(field) else {
             remarks.add(
                 .notImported,
@@ -253,7 +255,7 @@ extension HAProxyImporter {
             listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
             listener.comments.append("accept_proxy: list the proxies that may send a PROXY header.")
         }
-        guard bind.isSecure else { return }
+        guard bind.usesTLS else { return }
         var certificates: [Setting] = []
         for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
             let file = resolvePath(certificate, "crt-base")

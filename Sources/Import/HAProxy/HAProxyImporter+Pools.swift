@@ -8,21 +8,21 @@ extension HAProxyImporter {
 
     /// Imports the servers and settings of a `backend` or `listen` section as a pool.
     func readPool(_ section: HAProxySection) {
-        let index = site.findOrAddPool(named: Self.poolName(section.name))
-        var pool = site.pools[index]
+        let index = importedConfig.findOrAddPool(named: Self.poolName(section.name))
+        var pool = importedConfig.pools[index]
         // Unsupported directives in a `listen` section are reported on its listeners instead of its pool.
-        if section.kind != "listen" { pool.comments = reportDirectives(section) }
+        if section.kind != "listen" { pool.comments = reportUnsupportedDirectives(section) }
         readBalance(section, &pool)
         pool.settings.addMissingEntries(from: mappedSettings(of: .pool, in: section))
         if let line = section.lastLine("retries"),
             line.arguments.first.flatMap(Int.init) ?? 0 >= ValueConversion.maxAttempts
         {
-            remarks.add(.changed, line.text, at: line.position, ValueConversion.attemptAdvice)
+            remarks.add(.changed, line.text, at: line.position, ValueConversion.maxAttemptsAdvice)
         }
         if let retry = section.lastLine("retry-on") {
             pool.settings["retries.on"] = Self.retryConditions(retry)
         } else if pool.settings["retries"]?.text == nil {
-            site.addDefaults(["retries.on": "connect_failure"], to: &pool.settings)
+            importedConfig.addDefaults(["retries.on": "connect_failure"], to: &pool.settings)
         }
         var servers = section.allLines("server").map { HAProxyServer($0, common: section.allLines("default-server")) }
         let hasAllBackups = section.lastLine("option allbackups") != nil
@@ -35,7 +35,7 @@ extension HAProxyImporter {
         var backends: [Setting] = []
         for server in servers {
             let isNamed = names.count { $0 == server.name } == 1
-            backends.append(server.setting(isNamed: isNamed))
+            backends.append(server.backendSetting(isNamed: isNamed))
             pool.comments += remarks.add(
                 server.unsupportedOptions.compactMap {
                     DirectiveRule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.position)
@@ -69,12 +69,12 @@ extension HAProxyImporter {
             let times: KeyValuePairs<String, Setting> = [
                 "health_check.interval": "2s", "health_check.timeout": "2s", "health_check.healthy_threshold": "2",
             ]
-            site.addDefaults(times, to: &pool.settings)
+            importedConfig.addDefaults(times, to: &pool.settings)
             if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
                 pool.settings["slow_start.window"] = ValueConversion.milliseconds.convert([time])
             }
         }
-        site.pools[index] = pool
+        importedConfig.pools[index] = pool
     }
 
     /// Imports passive health checks, which HAProxy runs only with `observe`.
@@ -83,7 +83,7 @@ extension HAProxyImporter {
             pool.settings["on_down"] = "close"
         }
         guard let observing = servers.first(where: { $0.options["observe"] != nil }) else {
-            return site.addDefaults(["passive_health": "off"], to: &pool.settings)
+            return importedConfig.addDefaults(["passive_health": "off"], to: &pool.settings)
         }
         pool.settings["passive_health.consecutive_failures"] = .text(observing.options["error-limit"] ?? "10")
         if observing.options["observe"] == "layer7" { pool.settings["passive_health.statuses"] = "500-599" }
@@ -111,7 +111,7 @@ extension HAProxyImporter {
                 sni?.wholeMatch(of: #/str\(([^)]+)\)/#).map { String($0.output.1) }
                 ?? server.options["verifyhost"]
             tls["server_name"] = name.map { .text($0) }
-            if name == nil, let sni, HAProxyFetch(sni).subject == .host || sni == "ssl_fc_sni" {
+            if name == nil, let sni, HAProxyFetch(sni).conditionSubject == .host || sni == "ssl_fc_sni" {
                 tls["server_name"] = "${host}"
             }
             if (server.options["verify"] ?? globalSection.lastLine("ssl-server-verify")?.arguments.first) == "none" {
@@ -152,7 +152,7 @@ extension HAProxyImporter {
             let words = balance.arguments
             var fetch = HAProxyFetch(words.first == "hash" ? words.dropFirst().first ?? "" : words.first ?? "")
             if words.first == "url_param" { fetch.argument = words.dropFirst().first ?? "" }
-            switch (fetch.name, fetch.subject) {
+            switch (fetch.name, fetch.conditionSubject) {
             case ("roundrobin", _), ("static-rr", _), ("", _): break
             case ("leastconn", _): pool.settings["algorithm"] = "least_connections"
             case ("random", _): pool.settings["algorithm"] = "random"
@@ -183,11 +183,11 @@ extension HAProxyImporter {
         {
             readCookie(cookie, name, &pool)
         }
-        if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.name) }),
+        if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.keyword) }),
             pool.settings["sticky"] == nil
         {
             let fetch = HAProxyFetch(stick.arguments.first ?? "")
-            switch fetch.subject {
+            switch fetch.conditionSubject {
             case .client: pool.settings["algorithm"] = "ip_hash"
             case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
             case .header(let name): Self.setHashKey("header", name, &pool)

@@ -9,7 +9,7 @@ extension HAProxyImporter {
     /// The error page and compression settings in a section's lines.
     func responseSettings(_ lines: [HAProxyLine]) -> Settings {
         var settings = Settings()
-        for line in lines where line.name == "errorfile" && line.arguments.count == 2 {
+        for line in lines where line.keyword == "errorfile" && line.arguments.count == 2 {
             let (status, path) = (line.arguments[0], line.arguments[1])
             guard !path.hasPrefix(Self.stockErrorPageDirectory) else {
                 remarks.add(.unneeded, line.text, at: line.position, "Apus has built-in error pages")
@@ -22,11 +22,11 @@ extension HAProxyImporter {
             }
             settings[["error_pages", status]] = .text(path)
         }
-        let codings = lines.last { $0.name == "compression algo" }?.arguments ?? []
+        let codings = lines.last { $0.keyword == "compression algo" }?.arguments ?? []
         guard codings.contains("gzip") else { return settings }
-        let types = lines.last { $0.name == "compression type" }?.arguments ?? []
+        let types = lines.last { $0.keyword == "compression type" }?.arguments ?? []
         settings["compression"] = "true"
-        if !types.allSatisfy(ResponseSettings.Compression.isText) {
+        if !types.allSatisfy(ResponseSettings.Compression.isCompressibleType) {
             settings["compression"] = ["types": .list(types.map { .text($0) })]
         }
         return settings
@@ -36,7 +36,7 @@ extension HAProxyImporter {
     ///
     /// The file may have a different status; many configurations serve static text this way.
     func noServerResponse(without section: HAProxySection) -> ImportedRoute {
-        let page = section.lines.last { $0.name == "errorfile" && $0.arguments.first == "503" }
+        let page = section.lines.last { $0.keyword == "errorfile" && $0.arguments.first == "503" }
         if let path = page?.arguments.last, let bytes = try? environment.bytes(of: path),
             let text = String(validating: bytes, as: UTF8.self)?.replacing("\r\n", with: "\n"),
             let end = text.firstRange(of: "\n\n"),
@@ -61,7 +61,7 @@ extension HAProxyImporter {
     /// The persistence cookie of a single-server backend, if an ACL tests its value; otherwise nil.
     func staticCookie(of section: HAProxySection) -> String? {
         guard let line = section.lastLine("cookie"), line.arguments.contains("insert"), let name = line.arguments.first,
-            cookieConditions.contains("(\(name))") || cookieConditions.contains("\(name)=")
+            cookieACLText.contains("(\(name))") || cookieACLText.contains("\(name)=")
         else { return nil }
         let servers = section.allLines("server").map { HAProxyServer($0, common: section.allLines("default-server")) }
         guard servers.count == 1, let value = servers[0].options["cookie"] else {

@@ -11,13 +11,16 @@ extension HAProxyImporter {
             listener.settings["timeouts.head"] = section.duration("tcp-request inspect-delay")
             let idle = tcpIdleTimeout(section, section.milliseconds("timeout client", "clitimeout"))
             listener.settings["timeouts.idle"] = idle.flatMap(UnitConverter.formatted)
-            return site.addDefaults(["timeouts.idle": Self.maxTimeout], to: &listener.settings)
+            return importedConfig.addDefaults(["timeouts.idle": Self.maxTimeout], to: &listener.settings)
         }
         let head = section.duration("timeout http-request")
         listener.settings["timeouts.head"] = head
         listener.settings["timeouts.body"] = client
         listener.settings["timeouts.idle"] = section.duration("timeout http-keep-alive") ?? head ?? client
-        site.addDefaults(["timeouts.body": Self.maxTimeout, "timeouts.idle": Self.maxTimeout], to: &listener.settings)
+        importedConfig.addDefaults(
+            ["timeouts.body": Self.maxTimeout, "timeouts.idle": Self.maxTimeout],
+            to: &listener.settings
+        )
     }
 
     /// The idle timeout of a TCP section, derived from its client, server and tunnel timeouts.
@@ -35,22 +38,25 @@ extension HAProxyImporter {
 
     /// Adds defaults for the server timeouts that the section does not set.
     func addDefaultServerTimeouts(_ section: HAProxySection, _ servers: [HAProxyServer], to settings: inout Settings) {
-        site.addDefaults(["timeouts.response": Self.maxTimeout, "timeouts.idle": Self.maxTimeout], to: &settings)
+        importedConfig.addDefaults(
+            ["timeouts.response": Self.maxTimeout, "timeouts.idle": Self.maxTimeout],
+            to: &settings
+        )
         // Matches the connect timeout of Linux.
-        site.addDefaults(["timeouts.connect": "2m"], to: &settings)
+        importedConfig.addDefaults(["timeouts.connect": "2m"], to: &settings)
         guard servers.contains(where: { $0.options["maxconn"] != nil }), let connect = settings["timeouts.connect"]
         else { return }
-        site.addDefaults(["queue.timeout": connect], to: &settings)
+        importedConfig.addDefaults(["queue.timeout": connect], to: &settings)
     }
 }
 
 extension HAProxySection {
     /// The duration argument of the section's last directive with one of the given names.
     fileprivate func duration(_ names: String...) -> Setting? {
-        lines.last { names.contains($0.name) }.flatMap { ValueConversion.milliseconds.convert($0.arguments) }
+        lines.last { names.contains($0.keyword) }.flatMap { ValueConversion.milliseconds.convert($0.arguments) }
     }
 
     fileprivate func milliseconds(_ names: String...) -> Int? {
-        lines.last { names.contains($0.name) }.flatMap { UnitConverter.milliseconds($0.arguments.first ?? "") }
+        lines.last { names.contains($0.keyword) }.flatMap { UnitConverter.milliseconds($0.arguments.first ?? "") }
     }
 }

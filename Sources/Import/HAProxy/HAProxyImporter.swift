@@ -5,7 +5,7 @@ final class HAProxyImporter {
     let environment: any ConfigurationEnvironment
     let remarks: RemarkCollector
     /// The configuration imported so far.
-    var site = ImportedConfig()
+    var importedConfig = ImportedConfig()
     /// The `backend` sections, and `listen` sections with servers, by name.
     var backendSections: [String: HAProxySection] = [:]
     var globalSection = HAProxySection(
@@ -19,10 +19,10 @@ final class HAProxyImporter {
     /// The users of each `userlist`, by its name.
     var userlists: [String: HAProxyUsers] = [:]
     /// The text of all conditions that test cookies.
-    private(set) var cookieConditions = ""
+    private(set) var cookieACLText = ""
     /// Maps generated for templates and conditions.
     private(set) lazy var maps = HAProxyMaps(
-        lines: { [unowned self] in readLines(of: $0) },
+        readMapFile: { [unowned self] in readLines(of: $0) },
         fileExists: { [unowned self] in (try? environment.bytes(of: $0)) != nil }
     )
 
@@ -32,12 +32,12 @@ final class HAProxyImporter {
     }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
-        var sections = files.flatMap { HAProxySection.sections(of: $0.text, file: $0.name) }
+        var sections = files.flatMap { HAProxySection.parseSections(of: $0.text, file: $0.name) }
         for section in sections where section.kind == "userlist" { userlists[section.name] = HAProxyUsers(section) }
         for section in sections where section.kind == "global" { globalSection.lines += section.lines }
         if let first = files.first { globalSection.position.file = first.name }
-        site.comments += reportDirectives(globalSection)
-        sections = withDefaults(sections)
+        importedConfig.comments += reportUnsupportedDirectives(globalSection)
+        sections = inheritingDefaults(sections)
         for section in sections {
             for table in section.allLines("stick-table") {
                 let rate = table.words.joined(separator: " ").firstMatch(of: #/(?:http_req|conn)_rate\(([^)]+)\)/#)
@@ -46,12 +46,12 @@ final class HAProxyImporter {
         }
         sections = sections.map { expandingEnvironmentVariables($0.withoutNegatedOptions.withVariablesInlined) }
         sections = sections.map { $0.withInferredMode(among: sections) }
-        cookieConditions = sections.flatMap(\.lines).filter { $0.text.contains("cook") && $0.name != "cookie" }
+        cookieACLText = sections.flatMap(\.lines).filter { $0.text.contains("cook") && $0.keyword != "cookie" }
             .map(\.text).joined(separator: "\n")
         let hasFrontends = sections.contains { $0.kind == "frontend" || $0.kind == "listen" }
         for section in sections where ["backend", "listen", ""].contains(section.kind) {
             guard section.kind == "backend" || section.hasServers else {
-                if section.kind.isEmpty { site.comments += reportDirectives(section) }
+                if section.kind.isEmpty { importedConfig.comments += reportUnsupportedDirectives(section) }
                 continue
             }
             backendSections[section.name] = section
@@ -59,7 +59,7 @@ final class HAProxyImporter {
             if section.hasServers || !hasFrontends {
                 readPool(section)
             } else {
-                site.comments += reportDirectives(section)
+                importedConfig.comments += reportUnsupportedDirectives(section)
             }
         }
         for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
@@ -73,16 +73,16 @@ final class HAProxyImporter {
             let advice =
                 section.kind == "peers"
                 ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
-            site.comments.append(remarks.add(.notImported, text, at: section.position, advice))
+            importedConfig.comments.append(remarks.add(.notImported, text, at: section.position, advice))
         }
         readGlobalSettings(sections)
-        site.noteMatchDifferences(of: "HAProxy")
-        site.add(maps: maps.mapsByName)
-        return site
+        importedConfig.noteMatchDifferences(of: "HAProxy")
+        importedConfig.add(maps: maps.mapsByName)
+        return importedConfig
     }
 
     /// Prepends to each section the lines of its `defaults`.
-    private func withDefaults(_ sections: [HAProxySection]) -> [HAProxySection] {
+    private func inheritingDefaults(_ sections: [HAProxySection]) -> [HAProxySection] {
         var defaults: [HAProxyLine] = []
         var named: [String: [HAProxyLine]] = [:]
         return sections.compactMap { section in
@@ -91,7 +91,7 @@ final class HAProxyImporter {
                 section.arguments.indices.contains(index + 1) ? named[section.arguments[index + 1]] : nil
             }
             if section.kind == "defaults" {
-                site.comments += reportDirectives(section)
+                importedConfig.comments += reportUnsupportedDirectives(section)
                 defaults = (from ?? []) + section.lines
                 named[section.name] = defaults
                 return nil
@@ -108,7 +108,7 @@ final class HAProxyImporter {
         var section = section
         for (index, line) in section.lines.enumerated() {
             let condition = line.words.lastIndex { $0 == "if" || $0 == "unless" }
-            guard let start = line.name == "acl" ? 2 : condition, start < line.words.count else { continue }
+            guard let start = line.keyword == "acl" ? 2 : condition, start < line.words.count else { continue }
             section.lines[index].words[start...] = ArraySlice(
                 line.words[start...].map { word in
                     word.replacing(#/\$\{env:(\w+)\}/#) {
@@ -125,11 +125,11 @@ final class HAProxyImporter {
     /// Reports the section's lines that are not imported exactly, except inherited ones.
     ///
     /// Returns comments for the output.
-    func reportDirectives(_ section: HAProxySection) -> [String] {
+    func reportUnsupportedDirectives(_ section: HAProxySection) -> [String] {
         let lines = section.nonInheritedLines ?? section.lines
         return remarks.add(
             lines.compactMap {
-                DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.position)
+                DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.keyword), $0.text, $0.arguments, at: $0.position)
             }
         )
     }
@@ -138,7 +138,7 @@ final class HAProxyImporter {
     func mappedSettings(of owner: DirectiveRule.TargetSection, in section: HAProxySection) -> Settings {
         var settings = Settings()
         for line in section.lines {
-            guard case .mappedKey(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.name) else {
+            guard case .mappedKey(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.keyword) else {
                 continue
             }
             switch conversion.convert(line.arguments) {
@@ -168,7 +168,9 @@ final class HAProxyImporter {
             )
             return nil
         }
-        let lines = YAMLDocument.text(of: bytes).split(separator: "\n").map { $0.trimmingPrefix(while: \.isWhitespace) }
+        let lines = YAMLDocument.lenientlyDecodedText(of: bytes).split(separator: "\n").map {
+            $0.trimmingPrefix(while: \.isWhitespace)
+        }
         return lines.filter { !$0.isEmpty && !$0.hasPrefix("#") }.map { String($0) }
     }
 
@@ -179,10 +181,10 @@ final class HAProxyImporter {
                 $0.hasPrefix($1) ? String($0.dropFirst($1.count)) : $0
             }
         }
-        guard !servers.isEmpty, site.settings["resolver.servers"] == nil else { return }
-        site.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
+        guard !servers.isEmpty, importedConfig.settings["resolver.servers"] == nil else { return }
+        importedConfig.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
         let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
-        site.settings["resolver.interval"] = valid.flatMap {
+        importedConfig.settings["resolver.interval"] = valid.flatMap {
             ValueConversion.milliseconds.convert(Array($0.words.suffix(1)))
         }
     }
@@ -190,11 +192,11 @@ final class HAProxyImporter {
     /// Reads logs and other settings for the whole node.
     private func readGlobalSettings(_ sections: [HAProxySection]) {
         if let limit = globalSection.lastLine("maxconn"), let count = limit.arguments.first.flatMap(Int.init) {
-            site.settings["node.max_connections"] = .text("\(count)")
+            importedConfig.settings["node.max_connections"] = .text("\(count)")
         }
         let logs = sections.flatMap(\.lines).contains { line in
-            ["option httplog", "option tcplog"].contains(line.name)
-                || line.name == "log" && line.arguments.first == "global"
+            ["option httplog", "option tcplog"].contains(line.keyword)
+                || line.keyword == "log" && line.arguments.first == "global"
         }
         let targets = globalSection.allLines("log")
         if let target = targets.first, let address = target.arguments.first {
@@ -202,17 +204,19 @@ final class HAProxyImporter {
                 remarks.add(.notImported, other.text, at: other.position, "Apus supports only one syslog server")
             }
             let isStandard = ["stdout", "stderr"].contains(address)
-            if logs { site.settings["log.access"] = isStandard ? "stdout" : "syslog" }
+            if logs { importedConfig.settings["log.access"] = isStandard ? "stdout" : "syslog" }
             // Options such as len, format and sample may come between the address and the facility.
             let facility = target.arguments.dropFirst().first {
                 $0.hasPrefix("local") || ["daemon", "user"].contains($0)
             }
-            if !isStandard { site.settings["log.syslog"] = SyslogTarget(address: address, facility: facility).settings }
+            if !isStandard {
+                importedConfig.settings["log.syslog"] = SyslogTarget(address: address, facility: facility).settings
+            }
         }
         if let time = globalSection.lastLine("hard-stop-after"),
             let value = ValueConversion.milliseconds.convert(time.arguments)
         {
-            site.settings["drain.deadline"] = value
+            importedConfig.settings["drain.deadline"] = value
         }
     }
 }

@@ -7,13 +7,13 @@ struct HAProxyLine: Hashable {
     var position: FilePosition
 
     /// The keyword, which may consist of two words, such as `timeout server`.
-    var name: String {
+    var keyword: String {
         let count = HAProxyKeywordTable.compoundKeywords.contains(words[0]) && words.count > 1 ? 2 : 1
         // Keywords such as set-var(txn.x) have an argument in parentheses.
         return words.prefix(count).joined(separator: " ").prefix { $0 != "(" }.description
     }
     /// The words after the keyword.
-    var arguments: [String] { Array(words.dropFirst(name.contains(" ") ? 2 : 1)) }
+    var arguments: [String] { Array(words.dropFirst(keyword.contains(" ") ? 2 : 1)) }
     /// The words joined by spaces, as quoted in import diagnostics.
     var text: String { words.joined(separator: " ") }
     /// The directive text and position, recorded on the routes that are generated from this line.
@@ -35,11 +35,11 @@ struct HAProxySection {
     var position: FilePosition
 
     /// A line that enables the stats page, as any `stats` setting does.
-    var statisticsLine: HAProxyLine? { lastLine("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
+    var statsPageLine: HAProxyLine? { lastLine("stats enable") ?? lines.first { $0.keyword.hasPrefix("stats ") } }
 
     /// The path of the stats page, or nil if it is disabled.
     var statsPath: String? {
-        guard let uri = lastLine("stats uri")?.arguments.first ?? (statisticsLine == nil ? nil : "/haproxy") else {
+        guard let uri = lastLine("stats uri")?.arguments.first ?? (statsPageLine == nil ? nil : "/haproxy") else {
             return nil
         }
         return String(uri.prefix { $0 != "?" && $0 != ";" })
@@ -52,8 +52,8 @@ struct HAProxySection {
         for line in lines {
             section.lines.append(line)
             guard line.words[0] == "no", line.words.count > 1 else { continue }
-            let name = HAProxyLine(words: Array(line.words.dropFirst()), position: line.position).name
-            section.lines.removeAll { $0.name == name }
+            let name = HAProxyLine(words: Array(line.words.dropFirst()), position: line.position).keyword
+            section.lines.removeAll { $0.keyword == name }
         }
         return section
     }
@@ -64,32 +64,32 @@ struct HAProxySection {
         let changes = [
             "http-request set-var", "tcp-request set-var", "http-request set-var-fmt", "http-request unset-var",
         ]
-        for line in lines where changes.contains(line.name) {
+        for line in lines where changes.contains(line.keyword) {
             guard let open = line.words[1].firstIndex(of: "("), line.words[1].hasSuffix(")") else { continue }
             let name = "var\(line.words[1][open...])"
-            let isPlain = line.name.hasSuffix(" set-var") && line.words.count == 3 && values[name] == nil
+            let isPlain = line.keyword.hasSuffix(" set-var") && line.words.count == 3 && values[name] == nil
             values[name] = .some(isPlain ? line.words[2] : nil)
         }
         var section = self
         for (name, value) in values {
             guard let value else { continue }
-            for index in section.lines.indices where !changes.contains(section.lines[index].name) {
+            for index in section.lines.indices where !changes.contains(section.lines[index].keyword) {
                 section.lines[index].words = section.lines[index].words.map { $0.replacing(name, with: value) }
             }
         }
         return section
     }
 
-    var hasServers: Bool { lines.contains { $0.name == "server" || $0.name == "server-template" } }
+    var hasServers: Bool { lines.contains { $0.keyword == "server" || $0.keyword == "server-template" } }
 
-    func allLines(_ name: String) -> [HAProxyLine] { lines.filter { $0.name == name } }
+    func allLines(_ name: String) -> [HAProxyLine] { lines.filter { $0.keyword == name } }
     /// The section's last line that starts with the given keyword.
-    func lastLine(_ name: String) -> HAProxyLine? { lines.last { $0.name == name } }
+    func lastLine(_ name: String) -> HAProxyLine? { lines.last { $0.keyword == name } }
 
     /// Parses an HAProxy configuration file into sections.
     ///
     /// Lines before the first section keyword form a section whose `kind` is empty.
-    static func sections(of text: String, file: String) -> [Self] {
+    static func parseSections(of text: String, file: String) -> [Self] {
         var sections = [Self(kind: "", name: "", arguments: [], position: FilePosition(file: file, line: 1))]
         var rest = ""
         var begin = 1
@@ -101,7 +101,7 @@ struct HAProxySection {
                 rest += row.dropLast() + " "
                 continue
             }
-            let words = words(of: rest + row)
+            let words = splitWords(of: rest + row)
             rest = ""
             guard let first = words.first else { continue }
             if first.hasPrefix(".") {
@@ -128,7 +128,7 @@ struct HAProxySection {
     /// Splits a line into words, removing comments, quotes and escapes.
     ///
     /// Converts environment variables to Apus syntax.
-    private static func words(of line: String) -> [String] {
+    private static func splitWords(of line: String) -> [String] {
         var words: [String] = []
         var word: String?
         var quote: Character?
@@ -164,8 +164,8 @@ struct HAProxySection {
 extension [HAProxyLine] {
     /// The lines in the order in which HAProxy evaluates rules, regardless of file order.
     var inEvaluationOrder: Self {
-        func rank(_ line: HAProxyLine) -> Int {
-            switch line.name {
+        func evaluationPhase(_ line: HAProxyLine) -> Int {
+            switch line.keyword {
             case "tcp-request connection": 0
             case "tcp-request session": 1
             case "tcp-request content": 2
@@ -173,6 +173,8 @@ extension [HAProxyLine] {
             default: 3
             }
         }
-        return enumerated().sorted { (rank($0.element), $0.offset) < (rank($1.element), $1.offset) }.map(\.element)
+        return enumerated().sorted {
+            (evaluationPhase($0.element), $0.offset) < (evaluationPhase($1.element), $1.offset)
+        }.map(\.element)
     }
 }

@@ -7,12 +7,12 @@ final class HAProxyMaps {
     /// Reads a map file's lines without comments.
     ///
     /// Returns nil if the file is unreadable.
-    private let lines: (String) -> [String]?
+    private let readMapFile: (String) -> [String]?
     /// Whether a file exists at its configured path, rather than next to the configuration.
     private let fileExists: (String) -> Bool
 
-    init(lines: @escaping (String) -> [String]?, fileExists: @escaping (String) -> Bool) {
-        self.lines = lines
+    init(readMapFile: @escaping (String) -> [String]?, fileExists: @escaping (String) -> Bool) {
+        self.readMapFile = readMapFile
         self.fileExists = fileExists
     }
 
@@ -34,12 +34,12 @@ final class HAProxyMaps {
     }
 
     /// The name of the map for a fetch that ends in a map converter, or nil if it is unsupported.
-    func name(of fetch: HAProxyFetch) -> String? {
-        guard let last = fetch.converters.last, let converter = Converter(last), let lines = lines(converter.path)
+    func mapName(of fetch: HAProxyFetch) -> String? {
+        guard let last = fetch.converters.last, let converter = Converter(last), let lines = readMapFile(converter.path)
         else { return nil }
         var source = fetch
         source.converters.removeLast()
-        let isHost = source.subject == .host
+        let isHost = source.conditionSubject == .host
         let ignoresCase = source.converters.contains("lower")
         source.converters.removeAll { $0 == "lower" || isHost && HAProxyFetch.portStrippingConverters.contains($0) }
         let entries = lines.map { $0.split(maxSplits: 1, whereSeparator: \.isWhitespace).map(String.init) }
@@ -72,10 +72,10 @@ final class HAProxyMaps {
     }
 
     /// The possible values of a map, or nil if the map is unknown.
-    func values(of name: String) -> [String]? {
+    func possibleValues(of name: String) -> [String]? {
         guard let map = mapsByName[name] else { return nil }
         let table = ["exact", "hosts", "networks", "prefix", "regex"].lazy.compactMap { map[$0] }.first
-        let lines = table?.text.flatMap { self.lines($0) } ?? []
+        let lines = table?.text.flatMap { self.readMapFile($0) } ?? []
         let read = lines.compactMap { $0.split(maxSplits: 1, whereSeparator: \.isWhitespace).last.map(String.init) }
         let written = table?.settings.entries.compactMap(\.value.text) ?? []
         return read + written + [map["default"]?.text].compactMap { $0 }

@@ -12,9 +12,9 @@ extension HAProxyRules {
     /// Translates a header or path rewrite rule into route modifications.
     ///
     /// Returns nil for other rules.
-    func change(_ line: HAProxyLine, when: ConditionExpression) -> [Change]? {
+    func headerOrPathChanges(_ line: HAProxyLine, when: ConditionExpression) -> [Change]? {
         var words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
-        let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
+        let kind = line.keyword.split(separator: " ").last.map(String.init) ?? ""
         let apply: ((inout Settings) -> Void)?
         switch kind {
         case "reqadd", "rspadd":
@@ -35,7 +35,7 @@ extension HAProxyRules {
                 }
                 return notImplementedChanges(
                     line,
-                    .all([when, Self.paths(of: search, ignoringCase: kind == "reqirep")])
+                    .all([when, Self.pathCondition(of: search, ignoringCase: kind == "reqirep")])
                 )
             }
             apply = { $0["rewrite.host"] = .text(host) }
@@ -59,7 +59,7 @@ extension HAProxyRules {
         default: return nil
         }
         guard let apply else { return nil }
-        let isRequestRule = Self.headersKey(line) == "request_headers"
+        let isRequestRule = Self.headersSettingName(line) == "request_headers"
         let name = words.first?.trimmingSuffix(":") ?? ""
         // Headers that Apus sets automatically already overwrite the client's value.
         let isAutomatic = Self.automaticHeaders[name.lowercased()] != nil
@@ -69,13 +69,20 @@ extension HAProxyRules {
             // Remove the header, so that clients cannot spoof it.
             return removal.map { [Change(when: .constant(true), apply: $0)] }
         }
-        let isForAnswers = line.name.hasPrefix("http-after-response")
-        return [Change(when: when.simplified, appliesToLocalResponses: isForAnswers, apply: apply, fallback: removal)]
+        let isForAnswers = line.keyword.hasPrefix("http-after-response")
+        return [
+            Change(
+                when: when.simplified,
+                appliesToLocalResponses: isForAnswers,
+                apply: apply,
+                overLimitFallback: removal
+            )
+        ]
     }
 
     /// The setting that the rule changes: `request_headers` or `response_headers`.
-    private static func headersKey(_ line: HAProxyLine) -> String {
-        line.name.hasPrefix("http-request") || line.name.hasPrefix("req") ? "request_headers" : "response_headers"
+    private static func headersSettingName(_ line: HAProxyLine) -> String {
+        line.keyword.hasPrefix("http-request") || line.keyword.hasPrefix("req") ? "request_headers" : "response_headers"
     }
 
     /// Returns a closure that adds a set-header or add-header rule to a route's settings.
@@ -83,7 +90,7 @@ extension HAProxyRules {
     /// Returns nil if Apus sets the header automatically, or if the rule is unsupported, which is reported.
     private func setHeader(_ line: HAProxyLine, _ words: [String], isAdded: Bool) -> ((inout Settings) -> Void)? {
         guard words.count > 1 else { return nil }
-        let (name, direction) = (words[0].trimmingSuffix(":"), Self.headersKey(line))
+        let (name, direction) = (words[0].trimmingSuffix(":"), Self.headersSettingName(line))
         let lower = name.lowercased()
         if lower == "x-forwarded-proto", line.words.contains(where: { $0.contains("ssl_fc") }) { return nil }
         guard let value = HAProxyTemplate.template(words[1...].joined(separator: " "), maps) else {
@@ -110,7 +117,7 @@ extension HAProxyRules {
 
     private func removeHeader(_ line: HAProxyLine, _ words: [String]) -> ((inout Settings) -> Void)? {
         let name = String((words.first ?? "").filter { $0 != "^" }.prefix { $0 != ":" })
-        let direction = Self.headersKey(line)
+        let direction = Self.headersSettingName(line)
         let isRequest = direction == "request_headers"
         // Host is mandatory, and automatic headers already replace whatever the client sent.
         guard !name.isEmpty,
@@ -144,7 +151,7 @@ extension HAProxyRules {
     }
 
     /// The paths that a request-line regex may match, based on the literal prefix after the method.
-    private static func paths(of expression: String, ignoringCase: Bool) -> ConditionExpression {
+    private static func pathCondition(of expression: String, ignoringCase: Bool) -> ConditionExpression {
         guard !expression.contains("|"),
             let start = expression.prefixMatch(of: #/\^\([^()]*\) (\/[A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1
         else { return .constant(true) }
@@ -154,13 +161,13 @@ extension HAProxyRules {
     /// Replaces an unsupported path rewrite with a 501, so that no backend receives a wrong path.
     private func notImplementedChanges(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change] {
         let comment = remarks.add(.returns501, line.text, at: line.position, "add a route with rewrite.path")
-        return [Change(when: when.simplified, response: .notImplemented(comment))]
+        return [Change(when: when.simplified, replacementResponse: .notImplemented(comment))]
     }
 
     /// The change that replaces a header value if a regex matches it.
     private func replaceHeader(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression) -> [Change]? {
         guard words.count > 2, !when.hasUnknownCondition else { return reportUnsupported(line) }
-        if line.name.hasSuffix("replace-value") {
+        if line.keyword.hasSuffix("replace-value") {
             remarks.add(
                 .changed,
                 line.text,
@@ -210,12 +217,12 @@ extension HAProxyRules {
             let target = MatchBuilder.withoutTrailingSlash(String(match.output.2))
             change = SimplifiedRewrite("^\(match.output.1)/(.*)$", (target == "/" ? "" : target) + "/$1")
         } else if let template = HAProxyTemplate.template(words.first ?? "", maps), !when.hasUnknownCondition {
-            return setPathChanges(template, when, keepsQuery: line.name.hasSuffix("path"))
+            return setPathChanges(template, when, keepsQuery: line.keyword.hasSuffix("path"))
         }
         guard let change, !when.hasUnknownCondition else { return notImplementedChanges(line, when) }
-        let target = change.target.replacing(#/\$(\d)/#) { "${\($0.output.1)}" }.replacing("$uri", with: "${path}")
+        let target = change.targetPath.replacing(#/\$(\d)/#) { "${\($0.output.1)}" }.replacing("$uri", with: "${path}")
         if change.newPrefix == nil, target == "${path}" { return [] }
-        let captures = PathCaptures(captureRegex: change.pathRegex, prefix: change.replacedPrefix)
+        let captures = PathCaptures(captureRegex: change.pathRegex, replacedPrefix: change.replacedPrefix)
         return [
             Change(when: when.simplified, pathCondition: change.condition, captures: captures, pathRewrite: change.kind)
             {

@@ -38,7 +38,9 @@ extension HAProxyRules {
 
     /// The client networks that the conditions exempt, or nil if they test anything else.
     private static func exemptNetworks(by conditions: [ConditionExpression]) -> [Setting]? {
-        guard let lists = ConditionExpression.all(conditions).alternatives(), lists.count == 1 else { return nil }
+        guard let lists = ConditionExpression.all(conditions).disjunctiveNormalForm(), lists.count == 1 else {
+            return nil
+        }
         let isSimple = lists[0].allSatisfy { $0?.subject == .client && $0?.isNegated == true }
         return isSimple ? lists[0].flatMap { $0?.patterns ?? [] }.map { .text($0.text) } : nil
     }
@@ -55,8 +57,8 @@ extension HAProxySection {
 
     private var hasHTTPRules: Bool {
         lines.contains { line in
-            line.name.hasPrefix("http-") && !line.name.hasPrefix("http-check") || line.name == "option httplog"
-                || line.name == "option forwardfor" || line.name == "redirect"
+            line.keyword.hasPrefix("http-") && !line.keyword.hasPrefix("http-check") || line.keyword == "option httplog"
+                || line.keyword == "option forwardfor" || line.keyword == "redirect"
                 || line.words.contains { $0.hasPrefix("hdr") || $0.hasPrefix("path") }
         }
     }

@@ -7,8 +7,10 @@ extension HAProxyRules {
     ///
     /// Returns nil if it is not such a rule.
     func responseRules(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
-        guard line.name.hasPrefix("http-response ") || line.name.hasPrefix("http-after-response ") else { return nil }
-        let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
+        guard line.keyword.hasPrefix("http-response ") || line.keyword.hasPrefix("http-after-response ") else {
+            return nil
+        }
+        let kind = line.keyword.split(separator: " ").last.map(String.init) ?? ""
         let words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
         let parts = if case .all(let parts) = when { parts } else { [when] }
         let conditions = parts.filter(\.hasUnknownCondition)
@@ -16,7 +18,7 @@ extension HAProxyRules {
         guard ["set-header", "add-header", "del-header"].contains(kind) && !conditions.isEmpty || isRule else {
             return nil
         }
-        guard let match = match(conditions), let change = responseChange(kind, words) else {
+        guard let match = responseMatch(conditions), let change = responseChange(kind, words) else {
             remarks.add(.notImported, line.text, at: line.position, "set response_rules for the routes")
             return []
         }
@@ -50,7 +52,7 @@ extension HAProxyRules {
     /// Translates response conditions into a rule's `match`.
     ///
     /// Returns nil if any is unsupported.
-    private func match(_ conditions: [ConditionExpression]) -> Settings? {
+    private func responseMatch(_ conditions: [ConditionExpression]) -> Settings? {
         var match = Settings()
         for condition in conditions {
             guard case .unknown(let text) = condition else { return nil }
@@ -59,7 +61,7 @@ extension HAProxyRules {
             let values = Array(words.dropFirst())
             switch fetch.name {
             case "status":
-                let all = Self.statuses(values)
+                let all = Self.statusPatterns(values)
                 guard !all.isEmpty else { return nil }
                 match["status"] = all.count == 1 ? .text(all[0]) : .list(all.map { .text($0) })
             case "res.hdr", "shdr", "res.fhdr":
@@ -75,7 +77,7 @@ extension HAProxyRules {
     /// Statuses in Apus syntax: `404`, or `5xx` for `500:599` and `ge 500`.
     ///
     /// Empty if any cannot be expressed.
-    private static func statuses(_ values: [String]) -> [String] {
+    private static func statusPatterns(_ values: [String]) -> [String] {
         if ["ge 500", "gt 499"].contains(values.joined(separator: " ")) { return ["5xx"] }
         if values == ["ge", "400"] { return ["4xx", "5xx"] }
         let written = values.compactMap { value -> String? in

@@ -26,12 +26,12 @@ struct HAProxyRules {
         /// The path rewrite, if any.
         var pathRewrite: RewrittenPath.Kind?
         /// The response to send instead of proxying, if the change cannot be imported.
-        var response: ImportedRoute?
+        var replacementResponse: ImportedRoute?
         var apply: (inout Settings) -> Void = { _ in }
         /// The modification to apply instead if this one exceeds ``maxConditionalChanges``.
         ///
         /// It prevents clients from spoofing an identity header.
-        var fallback: ((inout Settings) -> Void)?
+        var overLimitFallback: ((inout Settings) -> Void)?
     }
 
     /// The maximum number of conditional header or path rules per route.
@@ -47,28 +47,28 @@ struct HAProxyRules {
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
         var rewritten: RewrittenPath?
-        let lines = section.lines.inEvaluationOrder.filter { $0.name != "acl" }
+        let lines = section.lines.inEvaluationOrder.filter { $0.keyword != "acl" }
         let hasTooManyRewrites = lines.count(where: rewritesConditionally) > Self.maxConditionalChanges
         for (index, line) in lines.enumerated() {
-            let isTCP = line.name.hasPrefix("tcp-request")
+            let isTCP = line.keyword.hasPrefix("tcp-request")
             // `allow` does not skip response rules or legacy redirects.
-            let kind = isTCP ? line.name : line.words[0]
+            let kind = isTCP ? line.keyword : line.words[0]
             let own = conditions.condition(of: line)
             let when = ConditionExpression.all(
                 [rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) }
             )
             .simplified
-            if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
+            if line.keyword == "http-request allow" || isTCP && line.arguments.first == "accept" {
                 if !when.hasUnknownCondition { allowed[kind, default: []].append(when) }
             } else if let limit = rateLimitChanges(line, when) {
                 changes += limit
-            } else if let passwords = passwords(line, when) {
+            } else if let passwords = basicAuthChanges(line, when) {
                 changes += passwords
             } else if let route = localResponse(line) {
                 steps.append(.route(when, annotatedRoute(route, line, when)))
             } else if let rules = responseRules(line, when) {
                 changes += rules
-            } else if let change = change(line, when: when) {
+            } else if let change = headerOrPathChanges(line, when: when) {
                 changes += change.map { change in
                     var change = change
                     change.when =
@@ -78,11 +78,11 @@ struct HAProxyRules {
                         .simplified
                     // Each tracked rewrite doubles later conditions, and these rewrites would be dropped anyway.
                     if hasTooManyRewrites, change.pathRewrite != nil, change.when != .constant(true) {
-                        return overLimitResponse(change)
+                        return replacingRewriteWith501(change)
                     }
                     return trackRewrite(change, of: line, lines[(index + 1)...], later, &rewritten)
                 }
-            } else if case .denied? = HAProxyKeywordTable.rule(for: line.name)?.resolved(for: line.arguments) {
+            } else if case .denied? = HAProxyKeywordTable.rule(for: line.keyword)?.resolved(for: line.arguments) {
                 // Fail closed: the unsupported rule could have denied any client.
                 steps.append(.route(when, .status(403)))
             }
@@ -96,7 +96,7 @@ struct HAProxyRules {
 
     /// Drops conditional header and path rules if their number exceeds ``maxConditionalChanges``.
     private func droppingExcessChanges(_ changes: [Change]) -> [Change] {
-        let count = changes.count { $0.when != .constant(true) && !$0.restrictsAccess && $0.response == nil }
+        let count = changes.count { $0.when != .constant(true) && !$0.restrictsAccess && $0.replacementResponse == nil }
         guard count > Self.maxConditionalChanges, let first = section.lines.first else { return changes }
         let text = "\(section.kind) \(section.name)"
         remarks.add(
@@ -106,26 +106,28 @@ struct HAProxyRules {
             "too many conditional header or path rules: add them to the routes manually"
         )
         return changes.compactMap { change in
-            if change.when == .constant(true) || change.restrictsAccess || change.response != nil { return change }
-            guard change.pathRewrite == nil else { return overLimitResponse(change) }
-            return change.fallback.map { Change(when: .constant(true), apply: $0) }
+            if change.when == .constant(true) || change.restrictsAccess || change.replacementResponse != nil {
+                return change
+            }
+            guard change.pathRewrite == nil else { return replacingRewriteWith501(change) }
+            return change.overLimitFallback.map { Change(when: .constant(true), apply: $0) }
         }
     }
 
     /// Whether a rule rewrites the path only for requests that match a condition.
     private func rewritesConditionally(_ line: HAProxyLine) -> Bool {
-        guard line.name.contains(#/^req|-(path|uri)/#) else { return false }
-        return (change(line, when: conditions.condition(of: line)) ?? []).contains {
+        guard line.keyword.contains(#/^req|-(path|uri)/#) else { return false }
+        return (headerOrPathChanges(line, when: conditions.condition(of: line)) ?? []).contains {
             $0.pathRewrite != nil && ($0.when != .constant(true) || $0.pathCondition != .constant(true))
         }
     }
 
     /// Replaces a path rewrite with a 501 because there are too many conditions.
-    private func overLimitResponse(_ change: Change) -> Change {
+    private func replacingRewriteWith501(_ change: Change) -> Change {
         let advice = "too many conditional path rewrites: add a route with rewrite for each"
         let position = section.lines.first?.position ?? section.position
         let comment = remarks.add(.returns501, "\(section.kind) \(section.name)", at: position, advice)
-        return Change(when: change.when, response: .notImplemented(comment))
+        return Change(when: change.when, replacementResponse: .notImplemented(comment))
     }
 
     /// Records a path rewrite for later rules and steps.
@@ -139,14 +141,14 @@ struct HAProxyRules {
         _ rewritten: inout RewrittenPath?
     ) -> Change {
         guard let kind = change.pathRewrite else { return change }
-        let path = RewrittenPath(when: change.when, kind: kind, earlierRewrites: rewritten.map { [$0] } ?? [])
+        let path = RewrittenPath(appliesWhen: change.when, kind: kind, earlierRewrites: rewritten.map { [$0] } ?? [])
         // Response rules do not test the path, and `use_backend` is among the steps.
         let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
         guard later.allSatisfy(path.canTranslate), steps.allSatisfy(path.canTranslate) else {
             let advice = "later conditions test the rewritten path: add routes that match the original path"
             return Change(
                 when: change.when,
-                response: .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice))
+                replacementResponse: .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice))
             )
         }
         let others = (rewritten.map { [$0.kind] } ?? []) + steps.flatMap(\.pathRewrites)
@@ -182,7 +184,7 @@ struct HAProxyRules {
             for change in changes {
                 variants = variants.flatMap { when, route, paths in
                     guard route.isProxied || change.appliesToLocalResponses else { return [(when, route, paths)] }
-                    var changed = change.response.map { route.replacingAction($0) } ?? route
+                    var changed = change.replacementResponse.map { route.replacingAction($0) } ?? route
                     if change.pathRewrite != nil {
                         (changed.settings["rewrite.path"], changed.settings["rewrite.path_prefix"]) = (nil, nil)
                     }
@@ -210,7 +212,7 @@ struct HAProxyRules {
     /// The rate limit of a rule that denies clients with too many requests; nil for other rules.
     private func rateLimitChanges(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         let names = ["deny", "tarpit", "reject", "silent-drop"].map { "http-request \($0)" }
-        guard names.contains(line.name) || line.name.hasPrefix("tcp-request") else { return nil }
+        guard names.contains(line.keyword) || line.keyword.hasPrefix("tcp-request") else { return nil }
         let parts = if case .all(let parts) = when { parts } else { [when] }
         let unknown = parts.compactMap { if case .unknown(let text) = $0 { text } else { nil } }
         let others = parts.filter { if case .unknown = $0 { false } else { true } }
@@ -265,7 +267,7 @@ struct HAProxyRules {
             let sample = line.words.firstIndex(of: "track-sc\(number)").flatMap({ line.words.dropFirst($0 + 1).first })
         else { return "client_ip" }
         let fetch = HAProxyFetch(sample)
-        switch fetch.subject {
+        switch fetch.conditionSubject {
         case .client: return "client_ip"
         case .path: return "path"
         case .header(let name) where !fetch.name.hasSuffix("_ip"): return ["header": .text(name)]
@@ -285,7 +287,7 @@ struct HAProxyRules {
         func value(_ name: String) -> String? {
             words.firstIndex(of: name).flatMap { words.indices.contains($0 + 1) ? words[$0 + 1] : nil }
         }
-        switch line.name {
+        switch line.keyword {
         case "http-request reject", "http-request silent-drop":
             return .status(
                 403,
@@ -297,7 +299,7 @@ struct HAProxyRules {
         case "tcp-request connection", "tcp-request session", "tcp-request content":
             let action = line.arguments.first?.prefix { $0 != "(" }.description ?? ""
             if ["reject", "silent-drop"].contains(action) { return .status(403) }
-            if !Self.harmlessActions.contains(where: action.hasPrefix) {
+            if !Self.nonRoutingTCPActions.contains(where: action.hasPrefix) {
                 remarks.add(.notImported, line.text, at: line.position, "has no equivalent for TCP connections")
             }
             return nil
@@ -315,7 +317,7 @@ struct HAProxyRules {
     }
 
     /// The `tcp-request` actions that neither deny nor route a connection.
-    private static let harmlessActions = [
+    private static let nonRoutingTCPActions = [
         "accept", "track-sc", "sc-", "capture", "set-var", "unset-var", "set-log-level", "set-mark", "set-nice",
         "set-tos",
         "expect-proxy",

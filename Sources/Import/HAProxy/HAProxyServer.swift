@@ -61,7 +61,7 @@ struct HAProxyServer {
                 continue
             }
             var text = word
-            if option.hasValue, let value = words.popFirst() {
+            if option.takesValue, let value = words.popFirst() {
                 options[word] = value
                 text += " \(value)"
             } else {
@@ -84,7 +84,7 @@ struct HAProxyServer {
     }
 
     /// The server as an entry of `backends`.
-    func setting(isNamed: Bool) -> Setting {
+    func backendSetting(isNamed: Bool) -> Setting {
         var settings = Settings()
         // Omit a name that only repeats the address.
         let host = address.split(separator: ":").first.map(String.init) ?? address

@@ -63,15 +63,15 @@ enum HAProxyTemplate {
 
     /// The Apus variable name for a sample, or nil if there is none.
     static func variableName(of fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
-        if fetch.converters.last?.hasPrefix("map") ?? false { return maps.name(of: fetch).map { "map:\($0)" } }
+        if fetch.converters.last?.hasPrefix("map") ?? false { return maps.mapName(of: fetch).map { "map:\($0)" } }
         if let changed = regsubConverter(fetch, maps) ?? fieldConverter(fetch, maps) { return changed }
         // Hosts are case-insensitive, and `${host}` has no port.
-        let isHost = fetch.subject == .host
+        let isHost = fetch.conditionSubject == .host
         guard fetch.converters.allSatisfy({ $0 == "url_dec" || isHost }) else { return nil }
         let plain = fetch.argument.isEmpty ? fetch.name : "\(fetch.name)(\(fetch.argument.lowercased()))"
         if let name = variableNames[plain] { return name }
         if let generatedMaps = derivedMap(fetch, maps.generatedMaps) { return "map:\(generatedMaps)" }
-        switch fetch.subject {
+        switch fetch.conditionSubject {
         case .header(let name) where !name.isEmpty && !fetch.name.hasPrefix("ssl_"): return "header:\(name)"
         case .cookie(let name) where !name.isEmpty: return "cookie:\(name)"
         case .query(let name) where !name.isEmpty: return "query:\(name)"
@@ -112,7 +112,7 @@ enum HAProxyTemplate {
     ///
     /// Indices start at 1, and -1 is the last.
     private static func fieldConverter(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
-        guard fetch.subject != .host,
+        guard fetch.conditionSubject != .host,
             let match = fetch.converters.last?.wholeMatch(of: #/(field|word)\((-1|\d{1,2}),(.)\)/#),
             let number = Int(match.output.2), number != 0
         else { return nil }

@@ -30,7 +30,7 @@ struct HAProxyUsers {
     /// The password hashes by user name, or nil if no user qualifies.
     ///
     /// Only members of `groups` are included, unless `groups` is empty.
-    func passwords(of groups: [String]) -> Setting? {
+    func passwordHashes(of groups: [String]) -> Setting? {
         let chosen = users.filter { groups.isEmpty || !$0.groups.isDisjoint(with: groups) }
         guard !chosen.isEmpty else { return nil }
         return .mapping(Settings(entries: chosen.map { .init(key: $0.name, value: .text($0.hash)) }))
@@ -41,8 +41,8 @@ extension HAProxyRules {
     /// Translates an `http-request auth` rule that admits only the users of a `userlist`.
     ///
     /// Returns nil for other rules.
-    func passwords(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
-        guard line.name == "http-request auth" else { return nil }
+    func basicAuthChanges(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
+        guard line.keyword == "http-request auth" else { return nil }
         let when = when.flattened
         let parts = if case .all(let parts) = when { parts } else { [when] }
         var known: [String] = []
@@ -57,7 +57,7 @@ extension HAProxyRules {
             let match = known[0].wholeMatch(of: #/http_auth(?:_group)?\(([^)]+)\)(.*)/#)
         else { return nil }
         let groups = match.output.2.split(separator: " ").filter { !$0.hasPrefix("-") }.map(String.init)
-        guard let users = userlists[String(match.output.1)]?.passwords(of: groups) else { return nil }
+        guard let users = userlists[String(match.output.1)]?.passwordHashes(of: groups) else { return nil }
         var settings = Settings()
         settings["users"] = users
         if !section.name.isEmpty { settings["realm"] = .text(section.name) }

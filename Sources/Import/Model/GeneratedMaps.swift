@@ -35,13 +35,13 @@ final class GeneratedMaps {
 enum RegexCaptureGroups {
     /// The named groups and their numbers.
     static func names(in regex: String) -> [(name: String, number: Int)] {
-        all(in: regex).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }
+        groupNames(in: regex).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }
     }
 
-    static func count(in regex: String) -> Int { all(in: regex).count }
+    static func count(in regex: String) -> Int { groupNames(in: regex).count }
 
     /// The name of each group, or nil if it is unnamed.
-    private static func all(in regex: String) -> [String?] {
+    private static func groupNames(in regex: String) -> [String?] {
         var groups: [String?] = []
         var isInClass = false
         var rest = regex[...]

@@ -8,25 +8,25 @@ struct ImportSanitizer {
     let checkRegex: (String) -> String?
     let remarks: RemarkCollector
     /// The first input file, cited in remarks whose directive is unknown.
-    let file: String
+    let firstInputFile: String
     private static let maxPasses = 8
 
     /// Removes invalid settings and returns the remaining errors.
     func sanitize(_ site: inout ImportedConfig) -> [String] {
         for _ in 0..<Self.maxPasses {
-            let errors = errors(in: site)
+            let errors = validationErrors(in: site)
             // Go in reverse, so that removing a list element does not shift the indices in the remaining errors.
             for error in errors.reversed() { removeInvalid(error, from: &site) }
             if errors.isEmpty { return [] }
-            site.finish(remarks)
+            site.completeAndHoistSettings(remarks)
         }
-        return errors(in: site).map(\.description)
+        return validationErrors(in: site).map(\.description)
     }
 
-    private func errors(in site: ImportedConfig) -> [ConfigurationError] {
+    private func validationErrors(in site: ImportedConfig) -> [ConfigurationError] {
         do throws(ConfigurationErrors) {
             _ = try Configuration.load(
-                yaml: YAMLWriter.text(of: site),
+                yaml: YAMLWriter.render(of: site),
                 file: "",
                 environment: environment,
                 checkRegex: checkRegex
@@ -38,7 +38,7 @@ struct ImportSanitizer {
     }
 
     private func comment(_ error: ConfigurationError) -> String {
-        remarks.add(.notImported, error.path, at: FilePosition(file: file, line: 1), error.message)
+        remarks.add(.notImported, error.path, at: FilePosition(file: firstInputFile, line: 1), error.message)
     }
 
     private func removeInvalid(_ error: ConfigurationError, from site: inout ImportedConfig) {
@@ -80,11 +80,16 @@ struct ImportSanitizer {
             let tls = listener.settings["tls"]
             removeInvalid(rest, from: &listener.settings)
             if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
-                remarks.add(.denied, error.path, at: FilePosition(file: file, line: 1), listener.disabledMessage)
+                remarks.add(
+                    .denied,
+                    error.path,
+                    at: FilePosition(file: firstInputFile, line: 1),
+                    listener.disabledMessage
+                )
                 listener.disable(without: tls)
             }
             // A listener that loses its authentication denies all requests.
-            let lostAuth = Self.authKeys.contains { rest.hasPrefix($0) && listener.settings[$0] == nil }
+            let lostAuth = Self.authSettingNames.contains { rest.hasPrefix($0) && listener.settings[$0] == nil }
             if lostAuth { listener.routes = [.status(403)] }
             return
         }
@@ -98,7 +103,7 @@ struct ImportSanitizer {
         if key.isEmpty {
             // A deny route keeps denying without its condition. Any other route is dropped, because only the operator
             // knows where its requests should go.
-            guard route.deniesRequests, !route.match.isEmpty else {
+            guard route.deniesRequests, !route.match.matchesAllRequests else {
                 listener.routes.remove(at: index)
                 listener.comments.append(comment)
                 return
@@ -109,7 +114,7 @@ struct ImportSanitizer {
             route.settings = Settings()
         } else {
             // A route that loses its authentication denies all requests.
-            if Self.authKeys.contains(where: key.hasPrefix) { route.target = ImportedRoute.status(403).target }
+            if Self.authSettingNames.contains(where: key.hasPrefix) { route.target = ImportedRoute.status(403).target }
             removeInvalid(key, from: &route.settings)
         }
         route.comments.append(comment)
@@ -124,7 +129,7 @@ struct ImportSanitizer {
         _ routes: inout [ImportedRoute]
     ) {
         var route = routes[index]
-        let origin = route.origin ?? .init(directive: error.path, position: FilePosition(file: file, line: 1))
+        let origin = route.origin ?? .init(directive: error.path, position: FilePosition(file: firstInputFile, line: 1))
         func report(_ kind: ImportRemark.Kind) -> String {
             remarks.add(kind, origin.directive, at: origin.position, "\(key): \(error.message)")
         }
@@ -155,7 +160,8 @@ struct ImportSanitizer {
         _ listener: inout ImportedConfig.Listener
     ) {
         let origin =
-            listener.routes[index].origin ?? .init(directive: error.path, position: FilePosition(file: file, line: 1))
+            listener.routes[index].origin
+            ?? .init(directive: error.path, position: FilePosition(file: firstInputFile, line: 1))
         let problem = "\(key): \(error.message)"
         let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
         let names = listener.routes[index].match.serverNames
@@ -176,7 +182,7 @@ struct ImportSanitizer {
     }
 
     /// The keys that configure authentication.
-    static let authKeys = ["basic_auth", "forward_auth", "jwt"]
+    static let authSettingNames = ["basic_auth", "forward_auth", "jwt"]
 
     private static func relativePath(of path: String, below start: String) -> String? {
         guard path.hasPrefix(start) else { return nil }

@@ -9,7 +9,7 @@ extension ImportedConfig {
         func has(_ key: String) -> Bool { all.contains { $0[key] != nil } }
         let isForwarding = routes.contains(where: \.isProxied)
         let headers = all.flatMap { [$0["request_headers"], $0["response_headers"], $0["response_rules"]] }
-        let mayBeEmpty = headers.flatMap { $0?.texts ?? [] }.contains {
+        let mayBeEmpty = headers.flatMap { $0?.allStrings ?? [] }.contains {
             $0.contains(#/^\$\{(header|cookie|query|map)[:}]/#)
         }
         let differences: [(Bool, String)] = [

@@ -37,13 +37,13 @@ extension ImportedConfig {
             }
             let authority = tls.settings["client_certificates.ca"]?.text
             if !certificates.isEmpty, exists(authority), exists(tls.settings["client_certificates.crl"]?.text) {
-                for path in tls.settings["certificates"]?.texts ?? [] where !exists(path) {
+                for path in tls.settings["certificates"]?.allStrings ?? [] where !exists(path) {
                     report(path, "its hostnames fall back to another certificate of \(listeners[index].name)")
                 }
                 listeners[index].settings["tls.certificates"] = .list(certificates)
                 continue
             }
-            let missing = Setting.mapping(tls.settings).texts.filter { $0.hasPrefix("/") && !exists($0) }
+            let missing = Setting.mapping(tls.settings).allStrings.filter { $0.hasPrefix("/") && !exists($0) }
             let closed = listeners[index].disabledMessage
             for path in missing { report(path, "\(closed): copy the file here and import again") }
             if missing.isEmpty { report("certificate", "\(closed): set a certificate file and import again") }
@@ -109,7 +109,9 @@ extension ImportedConfig.Listener {
         let everybody = ConditionExpression.condition(.client, ["0.0.0.0/0", "::/0", "unix"].map { .exact($0) })
         rejection.match = MatchBuilder().matches(everybody)?.first ?? Match()
         // Never prompt for a password over plaintext.
-        if let key = ImportSanitizer.authKeys.first(where: { settings[$0] != nil }) { rejection.settings[key] = "off" }
+        if let key = ImportSanitizer.authSettingNames.first(where: { settings[$0] != nil }) {
+            rejection.settings[key] = "off"
+        }
         routes.insert(rejection, at: 0)
     }
 

@@ -10,22 +10,22 @@ extension ImportedConfig {
     /// Pool keys that routes can override.
     ///
     /// A value shared by all routes to a pool moves to the pool.
-    private static let poolKeys = ["timeouts.response", "timeouts.idle", "timeouts.tunnel", "retries"]
+    private static let hoistablePoolSettings = ["timeouts.response", "timeouts.idle", "timeouts.tunnel", "retries"]
     /// Listener keys that routes can override.
-    private static let listenerKeys =
+    private static let hoistableListenerSettings =
         ["limits.body_size", "timeouts.body", "rate_limit", "client_limit"] + [
             "error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules",
         ]
     /// The listener keys that also affect static file routes.
-    private static let fileKeys: Set = ["rate_limit", "client_limit", "error_pages", "compression"]
+    private static let staticFileListenerSettings: Set = ["rate_limit", "client_limit", "error_pages", "compression"]
 
     /// Adds required sections, and moves settings shared by all routes to their pool or listener.
     ///
     /// Input without listeners is treated as a snippet and gets placeholders. A complete configuration never gains a
     /// port or backend that the source did not specify.
-    mutating func finish(_ remarks: RemarkCollector) {
-        let isSnippet = listeners.isEmpty && !hasListeners
-        hasListeners = !isSnippet
+    mutating func completeAndHoistSettings(_ remarks: RemarkCollector) {
+        let isSnippet = listeners.isEmpty && !sourceDefinesListeners
+        sourceDefinesListeners = !isSnippet
         for name in listeners.flatMap({ $0.routes.flatMap(\.pools) }) { _ = findOrAddPool(named: name) }
         if !isSnippet { disableRoutesToMissingPools(remarks) }
         listeners.removeAll { $0.kind != .http && $0.routes.isEmpty }
@@ -51,8 +51,8 @@ extension ImportedConfig {
             listeners = [listener]
         }
         restrictToIPv6()
-        for key in Self.poolKeys { hoistToPools(key) }
-        for key in Self.listenerKeys { hoistToListeners(key) }
+        for key in Self.hoistablePoolSettings { hoistToPools(key) }
+        for key in Self.hoistableListenerSettings { hoistToListeners(key) }
         if settings["admin"] == nil, listeners.contains(where: { $0.address.hasSuffix(":9901") }) {
             settings["admin.address"] = "127.0.0.1:9902"
         }
@@ -113,8 +113,10 @@ extension ImportedConfig {
     private mutating func hoistToListeners(_ key: String) {
         for index in listeners.indices where listeners[index].settings[key] == nil {
             let routes = listeners[index].routes
-            let values = routes.filter { $0.isProxied || Self.fileKeys.contains(key) && $0.target["files"] != nil }
-                .map { $0.settings[key] }
+            let values = routes.filter {
+                $0.isProxied || Self.staticFileListenerSettings.contains(key) && $0.target["files"] != nil
+            }
+            .map { $0.settings[key] }
             guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
             // Listener rules also apply to local responses, which have their own headers.
             let isForAll = key != "response_rules" || value.elements.allSatisfy(\.onlyRemovesHeaders)

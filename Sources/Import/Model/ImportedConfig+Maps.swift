@@ -4,13 +4,13 @@ extension ImportedConfig {
     /// Adds the maps that are referenced, directly or through other maps.
     mutating func add(maps: [String: Settings]) {
         var wanted = referencedMapNames(
-            in: listeners.flatMap { $0.texts } + pools.flatMap { Setting.mapping($0.settings).texts }
+            in: listeners.flatMap { $0.templateStrings } + pools.flatMap { Setting.mapping($0.settings).allStrings }
         )
-        wanted += referencedMapNames(in: Setting.mapping(settings).texts)
+        wanted += referencedMapNames(in: Setting.mapping(settings).allStrings)
         while let name = wanted.popLast() {
             guard let map = maps[name], settings[["maps", name]] == nil else { continue }
             settings[["maps", name]] = .mapping(map)
-            wanted += referencedMapNames(in: Setting.mapping(map).texts)
+            wanted += referencedMapNames(in: Setting.mapping(map).allStrings)
         }
     }
 
@@ -23,11 +23,11 @@ extension ImportedConfig {
 
 extension ImportedConfig.Listener {
     /// All strings that may reference a map.
-    fileprivate var texts: [String] {
-        var texts: [String] = Setting.mapping(settings).texts
+    fileprivate var templateStrings: [String] {
+        var texts: [String] = Setting.mapping(settings).allStrings
         for route in routes {
-            texts += Setting.mapping(route.settings).texts
-            texts += Setting.mapping(route.target).texts
+            texts += Setting.mapping(route.settings).allStrings
+            texts += Setting.mapping(route.target).allStrings
             texts += route.match.values.filter { $0.key == "maps" }.map { "${map:\($0.name)}" }
         }
         return texts
@@ -36,11 +36,11 @@ extension ImportedConfig.Listener {
 
 extension Setting {
     /// All strings in the setting, recursively.
-    var texts: [String] {
+    var allStrings: [String] {
         switch self {
         case .text(let text): [text]
-        case .list(let elements): elements.flatMap(\.texts)
-        case .mapping(let settings): settings.entries.flatMap { $0.value.texts }
+        case .list(let elements): elements.flatMap(\.allStrings)
+        case .mapping(let settings): settings.entries.flatMap { $0.value.allStrings }
         }
     }
 }

@@ -19,14 +19,16 @@ extension ImportedConfig {
                             ? pool.name : NameSanitizer.uniqueName("\(pool.name)-\(port)", taken: pools.map(\.name))
                         names[port] = name
                         if !isFirst {
-                            pools.append(Pool(name: name, settings: pool.withPort(port), comments: pool.comments))
+                            pools.append(
+                                Pool(name: name, settings: pool.settingsResolvingPorts(port), comments: pool.comments)
+                            )
                         }
                     }
                     listeners[listener].routes[route].replacePool(pool.name, names[port] ?? pool.name)
                 }
             }
             let first = names.first { $0.value == pool.name }?.key ?? 80
-            pools[index].settings = pool.withPort(first)
+            pools[index].settings = pool.settingsResolvingPorts(first)
         }
     }
 }
@@ -38,26 +40,26 @@ extension ImportedConfig.Listener {
 
 extension ImportedConfig.Pool {
     fileprivate var usesListenPort: Bool {
-        Setting.mapping(settings).texts.contains { $0.contains(HAProxyServer.portOffsetMarker) }
+        Setting.mapping(settings).allStrings.contains { $0.contains(HAProxyServer.portOffsetMarker) }
     }
 
     /// The settings with relative ports resolved against `port`.
-    fileprivate func withPort(_ port: Int) -> Settings {
-        func changed(_ setting: Setting) -> Setting {
+    fileprivate func settingsResolvingPorts(_ port: Int) -> Settings {
+        func resolvingPort(_ setting: Setting) -> Setting {
             switch setting {
             case .text(let text):
                 guard let mark = text.firstRange(of: HAProxyServer.portOffsetMarker),
                     let offset = Int(text[mark.upperBound...])
                 else { return setting }
                 return .text("\(text[..<mark.lowerBound]):\(min(max(port + offset, 1), 65_535))")
-            case .list(let elements): return .list(elements.map(changed))
+            case .list(let elements): return .list(elements.map(resolvingPort))
             case .mapping(let settings):
                 return .mapping(
-                    Settings(entries: settings.entries.map { .init(key: $0.key, value: changed($0.value)) })
+                    Settings(entries: settings.entries.map { .init(key: $0.key, value: resolvingPort($0.value)) })
                 )
             }
         }
-        return changed(.mapping(settings)).settings
+        return resolvingPort(.mapping(settings)).settings
     }
 }
 

@@ -38,7 +38,9 @@ extension ImportedConfig {
         func isForwardedHeader(_ header: String) -> Bool {
             header.hasPrefix("x-forwarded-") && header != "x-forwarded-client-cert"
         }
-        let texts = (Setting.mapping(route.settings).texts + Setting.mapping(route.target).texts).joined(separator: " ")
+        let texts = (Setting.mapping(route.settings).allStrings + Setting.mapping(route.target).allStrings).joined(
+            separator: " "
+        )
         let named = texts.matches(of: #/\$\{map:([^}|]+)/#).map { String($0.output.1) }
         let maps = named + route.match.values.filter { $0.key == "maps" }.map(\.name)
         let keys = maps.compactMap { settings[["maps", $0, "key"]]?.text }.joined(separator: " ")

@@ -11,7 +11,7 @@ struct ImportedConfig {
     /// The comments at the top of the generated file.
     var comments: [String] = []
     /// Whether the source defines listeners, even if none could be imported.
-    var hasListeners = false
+    var sourceDefinesListeners = false
     /// Whether the source passed X-Forwarded-* headers to backends unchanged.
     var passesForwardedHeaders = false
     /// Whether backend responses could trigger internal redirects in the source.
@@ -60,7 +60,7 @@ struct ImportedConfig {
     }
 
     /// Adds a comment that lists the defaults that were made explicit.
-    mutating func noteDefaults(of program: String) {
+    mutating func addDefaultsComment(of program: String) {
         guard !addedDefaults.isEmpty else { return }
         let all = YAMLWriter.flowStyle(.mapping(addedDefaults)).dropFirst().dropLast()
         comments.append("Set to match \(program)'s defaults; remove if not needed: \(all)")

@@ -10,20 +10,20 @@ package struct PackagedHost: Sendable {
     private static let holdPortCommand = "sudo /usr/libexec/apus/hold-port"
 
     /// The host's configuration file, then the packaged default, which is used if the first is empty.
-    let files: [String]
+    let configurationFiles: [String]
     /// The addresses of the systemd sockets, by socket name.
-    let sockets: [String: [Endpoint]]
+    let systemdSockets: [String: [Endpoint]]
 
     /// Creates a host from its configuration files and systemd sockets.
-    package init(files: [String], sockets: [String: [Endpoint]]) {
-        (self.files, self.sockets) = (files, sockets)
+    package init(configurationFiles: [String], systemdSockets: [String: [Endpoint]]) {
+        (self.configurationFiles, self.systemdSockets) = (configurationFiles, systemdSockets)
     }
 
     /// Copies the host's node settings into the configuration and assigns shared systemd sockets to its listeners.
     ///
     /// Returns the commands to run before the configuration can be used.
-    func adapt(_ site: inout ImportedConfig, _ environment: any ConfigurationEnvironment) -> [String] {
-        for file in self.files {
+    func applyHostSettings(_ site: inout ImportedConfig, _ environment: any ConfigurationEnvironment) -> [String] {
+        for file in self.configurationFiles {
             guard let bytes = try? environment.bytes(of: file),
                 let document = try? YAMLDocument.read(bytes, file: file), !document.entries.isEmpty
             else { continue }
@@ -31,7 +31,7 @@ package struct PackagedHost: Sendable {
             site.comments.append("Node settings are copied from \(file).")
             break
         }
-        let commands = self.shareSockets(&site)
+        let commands = self.assignSystemdSockets(&site)
         if !commands.isEmpty {
             site.comments.append("All instances share a port that systemd holds. Run this before the file is used:")
             site.comments += commands
@@ -39,7 +39,7 @@ package struct PackagedHost: Sendable {
         return commands
     }
 
-    private func shareSockets(_ site: inout ImportedConfig) -> [String] {
+    private func assignSystemdSockets(_ site: inout ImportedConfig) -> [String] {
         var commands: [String] = []
         var taken = Set(site.listeners.compactMap { $0.settings["socket"]?.text })
         let others = site.listeners.indices.filter {
@@ -54,7 +54,9 @@ package struct PackagedHost: Sendable {
                 taken.contains(usual) ? NameSanitizer.uniqueName(site.listeners[index].name, taken: reserved) : usual
             taken.insert(name)
             site.listeners[index].settings["socket"] = .text(name)
-            let isHeld = self.sockets[name].map { address.hasSuffix(":443") || $0.contains { $0.text == address } }
+            let isHeld = self.systemdSockets[name].map {
+                address.hasSuffix(":443") || $0.contains { $0.text == address }
+            }
             if isHeld != true { commands.append("\(Self.holdPortCommand) \(name) \(address)") }
         }
         return commands

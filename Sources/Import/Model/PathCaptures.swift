@@ -5,14 +5,14 @@ struct PathCaptures: Equatable {
     /// The regex that defines `${1}` and so on, if any.
     var captureRegex: String?
     /// The prefix that `path_prefix` of `rewrite` or `redirect` replaces, if any.
-    var prefix: String?
+    var replacedPrefix: String?
 }
 
 extension ImportedRoute {
     /// Keeps capture references and prefix rewrites correct when the match is narrower than in the source.
     mutating func preserveCaptures() {
-        let groups = referencesGroups ? captures.captureRegex : nil
-        if let prefix = captures.prefix {
+        let groups = referencesCaptureGroups ? captures.captureRegex : nil
+        if let prefix = captures.replacedPrefix {
             // The capture regex is prepended below, so the group for the rest of the path is numbered after its groups.
             let number = groups.map { RegexCaptureGroups.count(in: $0) + 1 } ?? 1
             for path in [["rewrite"], ["redirect"]] { preservePrefixRewrite(prefix, at: path, asGroup: number) }
@@ -35,15 +35,15 @@ extension ImportedRoute {
             return captures.captureRegex = Pattern.escaped(old) + "(.*)"
         }
         settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutTrailingSlash(new))
-        captures.prefix = old
+        captures.replacedPrefix = old
     }
 
     /// Whether any of the route's templates references a capture group.
-    private var referencesGroups: Bool {
+    private var referencesCaptureGroups: Bool {
         // Response rules have separate capture groups.
         var settings = settings
         settings["response_rules"] = nil
-        return (Setting.mapping(settings).texts + Setting.mapping(target).texts).contains {
+        return (Setting.mapping(settings).allStrings + Setting.mapping(target).allStrings).contains {
             $0.contains(#/\$\{\d+\}/#)
         }
     }
@@ -53,15 +53,15 @@ extension ImportedRoute {
         func value(_ key: String) -> Setting? { isRedirect ? target[section + [key]] : settings[section + [key]] }
         guard let new = value("path_prefix")?.text else { return }
         let old = MatchBuilder.withoutTrailingSlash(old)
-        func longer(_ path: String) -> String {
+        func rewrittenPrefix(_ path: String) -> String {
             let rest = path.dropFirst(old == "/" ? 0 : old.count)
             return rest.isEmpty ? new : MatchBuilder.withoutTrailingSlash(new == "/" ? "" : new) + rest
         }
         var (prefix, path): (String?, String?) = (nil, nil)
         switch match.path {
         case .any: prefix = new
-        case .prefix(let literalPrefix): prefix = literalPrefix == old ? new : longer(literalPrefix)
-        case .exact(let whole): path = longer(whole)
+        case .prefix(let literalPrefix): prefix = literalPrefix == old ? new : rewrittenPrefix(literalPrefix)
+        case .exact(let whole): path = rewrittenPrefix(whole)
         case .regex(let expression):
             let start = old == "/" ? "" : Pattern.escaped(old)
             let groups = "\(start)/*(.*)"

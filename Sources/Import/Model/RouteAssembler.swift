@@ -7,7 +7,7 @@ struct RouteAssembler {
     /// The listener's protocol.
     ///
     /// Connections that match no route are reset.
-    var kind = ImportedConfig.Kind.http
+    var listenerProtocol = ImportedConfig.Kind.http
     /// Collects remarks on routes that cannot be expressed.
     let remarks: RemarkCollector
 
@@ -20,9 +20,11 @@ struct RouteAssembler {
             if !isShadowed { routes.append(route) }
         }
         // Denied connections must not fall through to later routes. Without those routes, they are reset.
-        if kind != .http, let first = routes.firstIndex(where: \.deniesRequests) { routes.removeSubrange(first...) }
+        if listenerProtocol != .http, let first = routes.firstIndex(where: \.deniesRequests) {
+            routes.removeSubrange(first...)
+        }
         // Routes after a catch-all are unreachable.
-        if let last = routes.firstIndex(where: { $0.match.isEmpty }) { routes.removeSubrange((last + 1)...) }
+        if let last = routes.firstIndex(where: { $0.match.matchesAllRequests }) { routes.removeSubrange((last + 1)...) }
         return Self.removingRedundant(routes)
     }
 
@@ -30,13 +32,14 @@ struct RouteAssembler {
     private static func removingRedundant(_ routes: [ImportedRoute]) -> [ImportedRoute] {
         var routes = routes
         guard var last = routes.popLast() else { return [] }
-        while let other = routes.last, last.match.isEmpty, other.target == last.target, other.settings == last.settings
+        while let other = routes.last, last.match.matchesAllRequests, other.target == last.target,
+            other.settings == last.settings
         {
             last.comments = other.comments + last.comments
             routes.removeLast()
         }
         let isDefault404 =
-            last.match.isEmpty && last.comments.isEmpty && last.target == ImportedRoute.status(404).target
+            last.match.matchesAllRequests && last.comments.isEmpty && last.target == ImportedRoute.status(404).target
         return isDefault404 && last.settings.isEmpty && !routes.isEmpty ? routes : routes + [last]
     }
 
@@ -51,11 +54,11 @@ struct RouteAssembler {
                 routes += self.routes(of: inner, within: .all([requirement, condition]))
                 continue
             }
-            let when = condition.resolved(listenerInfo)
+            let when = condition.simplified(listenerInfo)
             if when == .constant(false) { continue }
             // Connections are proxied or reset; they cannot get an HTTP response.
-            if kind != .http, !route.isProxied, !route.deniesRequests { continue }
-            let isInverted = kind != .http && route.deniesRequests
+            if listenerProtocol != .http, !route.isProxied, !route.deniesRequests { continue }
+            let isInverted = listenerProtocol != .http && route.deniesRequests
             let both = ConditionExpression.all([requirement, when])
             // For a single condition the order of the routes is changed below, which is easier to read than a negated expression.
             let isSingleCondition = if case .condition = when { true } else { false }
@@ -66,7 +69,7 @@ struct RouteAssembler {
                 routes += written
             } else if route.deniesRequests || isExhaustive(steps[(index + 1)...]) {
                 // If only the negation can be expressed, add it to all later routes and put this route last.
-                if kind == .http || !route.deniesRequests {
+                if listenerProtocol == .http || !route.deniesRequests {
                     last = (expandedRoutes(route, when: requirement) ?? [route]) + last
                 }
                 requirement = .all([requirement, .not(when)])
@@ -83,7 +86,7 @@ struct RouteAssembler {
     /// Distributes a group's condition over its steps if the condition cannot be expressed alone.
     private func ungrouped(_ step: RoutingStep) -> [RoutingStep] {
         guard case .group(let condition, let inner) = step,
-            MatchBuilder().matches(condition.resolved(listenerInfo)) == nil
+            MatchBuilder().matches(condition.simplified(listenerInfo)) == nil
         else {
             return [step]
         }
@@ -99,8 +102,9 @@ struct RouteAssembler {
     private func isExhaustive(_ steps: ArraySlice<RoutingStep>) -> Bool {
         steps.contains { step in
             switch step {
-            case .route(let when, _): when.resolved(listenerInfo) == .constant(true)
-            case .group(let when, let inner): when.resolved(listenerInfo) == .constant(true) && isExhaustive(inner[...])
+            case .route(let when, _): when.simplified(listenerInfo) == .constant(true)
+            case .group(let when, let inner):
+                when.simplified(listenerInfo) == .constant(true) && isExhaustive(inner[...])
             }
         }
     }
@@ -110,16 +114,16 @@ struct RouteAssembler {
         -> [ImportedRoute]?
     {
         // An authenticated route must cover the whole prefix, or a later route would serve part of it unauthenticated.
-        let hasAuth = ImportSanitizer.authKeys.contains { route.settings[$0].map { $0 != "off" } ?? false }
+        let hasAuth = ImportSanitizer.authSettingNames.contains { route.settings[$0].map { $0 != "off" } ?? false }
         let matcher = MatchBuilder(
-            rejectsRequests: route.deniesRequests || hasAuth && !when.resolved(listenerInfo).hasUnknownCondition,
+            rejectsRequests: route.deniesRequests || hasAuth && !when.simplified(listenerInfo).hasUnknownCondition,
             negatesWithRegex: allowsNegation
         )
-        guard let matches = matcher.matches(when.resolved(listenerInfo)) else { return nil }
+        guard let matches = matcher.matches(when.simplified(listenerInfo)) else { return nil }
         return matches.enumerated().map { index, match in
             var one = route
             one.match = match
-            if kind == .http { one.preserveCaptures() } else { one.settings = Settings() }
+            if listenerProtocol == .http { one.preserveCaptures() } else { one.settings = Settings() }
             if index > 0 { one.comments = [] }
             return one
         }
@@ -138,7 +142,7 @@ struct RouteAssembler {
         let response = ImportedRoute.notImplemented(
             remarks.add(.returns501, origin.directive, at: origin.position, advice)
         )
-        guard kind == .http else { return [response] }
+        guard listenerProtocol == .http else { return [response] }
         return expandedRoutes(response, when: when, allowsNegation: true)
             ?? expandedRoutes(response, when: requirement, allowsNegation: true) ?? [response]
     }

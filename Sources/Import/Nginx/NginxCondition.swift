@@ -3,7 +3,7 @@ import ApusConfiguration
 /// Translates the condition of an nginx `if`.
 enum NginxCondition {
     /// The tokens of an `if` condition, or nil if the condition is not in parentheses.
-    static func words(of directive: NginxDirective) -> [String]? {
+    static func conditionTokens(of directive: NginxDirective) -> [String]? {
         var words = directive.arguments
         guard let first = words.first, first.hasPrefix("("), let last = words.last, last.hasSuffix(")") else {
             return nil
@@ -16,9 +16,12 @@ enum NginxCondition {
 
     /// Translates the condition of an nginx `if` directive into a ``ConditionExpression``.
     static func expression(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression {
-        let words = words(of: directive) ?? []
+        let words = conditionTokens(of: directive) ?? []
         switch words.count {
-        case 1: return .not(forPossibleValues(words[0], in: scope) { value($0, isOneOf: ["", "0"], in: scope) })
+        case 1:
+            return .not(
+                forPossibleValues(words[0], in: scope) { equalityCondition($0, isOneOf: ["", "0"], in: scope) }
+            )
         case 2 where words[0].hasPrefix("$"): return comparison(words[0], words[1], "", in: scope)
         case 3: return comparison(words[0], words[1], words[2], in: scope)
         default: return .unknown(directive.text)
@@ -29,7 +32,7 @@ enum NginxCondition {
     static func captureGroups(of directive: NginxDirective, in scope: NginxScope) -> (
         groups: NginxScope.CaptureGroups, key: String
     )? {
-        guard let words = words(of: directive), words.count == 3, ["~", "~*"].contains(words[1]),
+        guard let words = conditionTokens(of: directive), words.count == 3, ["~", "~*"].contains(words[1]),
             words[2].contains("("),
             let key = NginxTemplate(scope: scope).template(words[0])
         else { return nil }
@@ -45,9 +48,9 @@ enum NginxCondition {
         if sign.hasPrefix("!") { return .not(comparison(source, String(sign.dropFirst()), wanted, in: scope)) }
         return forPossibleValues(source, in: scope) { text in
             switch sign {
-            case "=" where wanted.isEmpty: value(text, isOneOf: [""], in: scope)
-            case "=": value(text, isOneOf: [wanted], in: scope)
-            case "~", "~*": value(text, isOneOf: [sign + wanted], in: scope)
+            case "=" where wanted.isEmpty: equalityCondition(text, isOneOf: [""], in: scope)
+            case "=": equalityCondition(text, isOneOf: [wanted], in: scope)
+            case "~", "~*": equalityCondition(text, isOneOf: [sign + wanted], in: scope)
             default: .unknown(source)
             }
         }
@@ -64,7 +67,9 @@ enum NginxCondition {
     }
 
     /// A condition that a string, which may contain variables, equals one of the values.
-    private static func value(_ text: String, isOneOf wanted: [String], in scope: NginxScope) -> ConditionExpression {
+    private static func equalityCondition(_ text: String, isOneOf wanted: [String], in scope: NginxScope)
+        -> ConditionExpression
+    {
         return .any(
             wanted.map { wanted in
                 // In nginx a missing value is equal to an empty one.

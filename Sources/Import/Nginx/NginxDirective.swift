@@ -8,14 +8,14 @@ struct NginxDirective: Hashable {
     var position: FilePosition
 
     /// The first argument, or an empty string.
-    var argument: String { arguments.first ?? "" }
+    var firstArgument: String { arguments.first ?? "" }
     /// The directive's name and arguments, joined by spaces.
     var text: String { ([name] + arguments).joined(separator: " ") }
     /// All directives in the block, recursively.
     var descendants: [Self] { (block ?? []).flatMap { [$0] + $0.descendants } }
     /// Whether the directive sends a redirect.
     var isRedirect: Bool {
-        name == "return" && argument.hasPrefix("3")
+        name == "return" && firstArgument.hasPrefix("3")
             || name == "rewrite" && ["permanent", "redirect"].contains(arguments.last)
     }
     /// The directive text and position, recorded on the routes that are generated from this directive.
@@ -34,7 +34,7 @@ struct NginxParser {
     private var index = 0
     private var line = 1
 
-    static func directives(of text: String, file: String) throws(Importer.Failure) -> [NginxDirective] {
+    static func parseDirectives(of text: String, file: String) throws(Importer.Failure) -> [NginxDirective] {
         var parser = Self(scalars: Array(text.unicodeScalars), file: file)
         return try parser.parseBlock(isTopLevel: true)
     }
@@ -44,7 +44,7 @@ struct NginxParser {
         self.file = file
     }
 
-    private func failure(_ message: String, line: Int) -> Importer.Failure {
+    private func syntaxError(_ message: String, line: Int) -> Importer.Failure {
         Importer.Failure(lines: ["\(file):\(line): error: \(message)"])
     }
 
@@ -60,11 +60,13 @@ struct NginxParser {
                 words.append(word)
                 continue
             case .close:
-                guard words.isEmpty else { throw failure("missing semicolon after \(words[0]), before }", line: begin) }
-                guard !isTopLevel else { throw failure("unexpected }", line: line) }
+                guard words.isEmpty else {
+                    throw syntaxError("missing semicolon after \(words[0]), before }", line: begin)
+                }
+                guard !isTopLevel else { throw syntaxError("unexpected }", line: line) }
                 return directives
             case .semicolon where words.isEmpty: continue
-            case .open where words.isEmpty: throw failure("unexpected { without a directive name", line: line)
+            case .open where words.isEmpty: throw syntaxError("unexpected { without a directive name", line: line)
             case .semicolon, .open: break
             }
             var directive = NginxDirective(name: words[0], position: FilePosition(file: file, line: begin))
@@ -79,8 +81,8 @@ struct NginxParser {
             directives.append(directive)
             words = []
         }
-        guard isTopLevel else { throw failure("unclosed {", line: start) }
-        guard words.isEmpty else { throw failure("missing semicolon after \(words[0])", line: begin) }
+        guard isTopLevel else { throw syntaxError("unclosed {", line: start) }
+        guard words.isEmpty else { throw syntaxError("missing semicolon after \(words[0])", line: begin) }
         return directives
     }
 

@@ -7,11 +7,11 @@ struct NginxDocumentRoot {
     /// The absolute path, without a final `/`.
     let path: String
     /// The request path prefix that maps to the directory, or nil if the full path is appended.
-    private(set) var prefix: String?
+    private(set) var aliasedPrefix: String?
     /// The path to look up in the directory, or nil to use the request path or its remainder.
-    private(set) var file: String?
+    private(set) var filePathTemplate: String?
     /// Whether precompressed sibling files are served.
-    var isPrecompressed = false
+    var servesPrecompressed = false
     /// Media types by file extension.
     var mediaTypesByExtension = Settings()
     /// Names of index pages.
@@ -34,7 +34,7 @@ struct NginxDocumentRoot {
             let directive = level.last(where: { names.contains($0.name) })
         else { return nil }
         self.directive = directive
-        let text = directive.argument
+        let text = directive.firstArgument
         let isAlias = directive.name == "alias"
         // A nested location inherits the enclosing location's directory and aliased prefix.
         let owner = scope.enclosingBlocks.joined().last { $0.name == "location" && $0.block == level }.map {
@@ -46,13 +46,13 @@ struct NginxDocumentRoot {
         case (false, _) where !text.contains("$"): break
         case (true, .priorityPrefix), (true, .prefix):
             guard !text.contains("$") else { return nil }
-            prefix = owner?.text
+            aliasedPrefix = owner?.pathPattern
         case (false, _), (true, .exact), (true, .regex):
             // Split after the last constant directory; the rest depends on the request.
             guard let slash = text.prefix(while: { $0 != "$" }).lastIndex(of: "/"),
                 let rest = NginxTemplate(scope: scope).template(String(text[slash...]))
             else { return nil }
-            (directory, file) = (
+            (directory, filePathTemplate) = (
                 String(text[..<slash]), isAlias ? rest : MatchBuilder.withoutTrailingSlash(rest) + "${path}"
             )
         default: return nil
@@ -64,7 +64,7 @@ struct NginxDocumentRoot {
     }
 
     /// Whether the file path within the directory differs from the request path.
-    var changesPath: Bool { prefix != nil || file != nil }
+    var changesPath: Bool { aliasedPrefix != nil || filePathTemplate != nil }
 
     /// Whether directory requests get an index or fallback page.
     var servesDirectoryRequests: Bool {
@@ -85,17 +85,17 @@ struct NginxDocumentRoot {
         var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
         if !indexFiles.isEmpty, indexFiles != ["index.html"] { settings["index"] = .list(indexFiles.map { .text($0) }) }
         if !tryPaths.isEmpty { settings["try"] = .list(tryPaths.map { .text($0) }) }
-        if isPrecompressed { settings["precompressed"] = "true" }
+        if servesPrecompressed { settings["precompressed"] = "true" }
         if !mediaTypesByExtension.isEmpty { settings["types"] = .mapping(mediaTypesByExtension) }
         return settings
     }
 
     /// Rewrites the route's path to the file path within the directory.
     func replacePath(of route: inout ImportedRoute) {
-        if let prefix {
+        if let aliasedPrefix {
             route.settings["rewrite.path_prefix"] = "/"
-            route.captures.prefix = prefix
+            route.captures.replacedPrefix = aliasedPrefix
         }
-        if let file { route.settings["rewrite.path"] = .text(file) }
+        if let filePathTemplate { route.settings["rewrite.path"] = .text(filePathTemplate) }
     }
 }

@@ -16,7 +16,7 @@ package enum NginxFragment {
     }
 
     /// The maximum bytes and blocks in a snippet, which bound the work for malicious input.
-    private static let limits = (bytes: 16_384, blocks: 64)
+    private static let snippetLimits = (bytes: 16_384, blocks: 64)
     /// Name prefixes of directives that affect access control.
     private static let accessControlPrefixes = [
         "allow", "deny", "auth_", "satisfy", "return", "internal", "limit_", "valid_referers", "ssl_verify",
@@ -32,21 +32,25 @@ package enum NginxFragment {
     package static func template(_ text: String, hasGroups: Bool = false) -> String? {
         var translator = NginxTemplate(scope: NginxScope(enclosingBlocks: []))
         translator.hasLocalCaptures = hasGroups
-        return normalized(text).flatMap { translator.template($0) }.flatMap { $0.contains("${map:") ? nil : $0 }
+        return withStandardVariables(text).flatMap { translator.template($0) }.flatMap {
+            $0.contains("${map:") ? nil : $0
+        }
     }
 
     /// Converts a string with nginx variables to a hash key.
     package static func hashKey(_ text: String) -> String? {
-        normalized(text).flatMap(NginxTemplate(scope: NginxScope(enclosingBlocks: [])).key).flatMap {
-            $0.contains("${map:") ? nil : $0
-        }
+        withStandardVariables(text).flatMap(NginxTemplate(scope: NginxScope(enclosingBlocks: [])).hashKeyTemplate)
+            .flatMap {
+                $0.contains("${map:") ? nil : $0
+            }
     }
 
     /// The route action for `return STATUS TARGET`, or nil if a variable is unsupported.
     package static func redirect(to target: String, status: Int, hasGroups: Bool) -> Settings? {
         var translator = NginxTemplate(scope: NginxScope(enclosingBlocks: []))
         translator.hasLocalCaptures = hasGroups
-        return normalized(target).flatMap { translator.redirect(to: $0, status: status, keepsQuery: false) }?.target
+        return withStandardVariables(target).flatMap { translator.redirect(to: $0, status: status, keepsQuery: false) }?
+            .target
     }
 
     /// Parses a size such as `8m` into bytes.
@@ -55,9 +59,10 @@ package enum NginxFragment {
     /// Translates a snippet.
     ///
     /// Returns nil if it is invalid or too large.
-    package static func snippet(_ text: String) -> Snippet? {
-        guard text.utf8.count <= limits.bytes, text.utf8.count(where: { $0 == UInt8(ascii: "{") }) <= limits.blocks,
-            let directives = try? NginxParser.directives(of: text, file: "")
+    package static func translateSnippet(_ text: String) -> Snippet? {
+        guard text.utf8.count <= snippetLimits.bytes,
+            text.utf8.count(where: { $0 == UInt8(ascii: "{") }) <= snippetLimits.blocks,
+            let directives = try? NginxParser.parseDirectives(of: text, file: "")
         else { return nil }
         var snippet = Snippet()
         for directive in directives where !snippet.apply(directive) {
@@ -75,8 +80,8 @@ package enum NginxFragment {
     /// Replaces ingress-nginx variables with standard nginx ones.
     ///
     /// Returns nil if the string contains an Apus variable.
-    private static func normalized(_ text: String) -> String? {
-        guard text.utf8.count <= limits.bytes else { return nil }
+    private static func withStandardVariables(_ text: String) -> String? {
+        guard text.utf8.count <= snippetLimits.bytes else { return nil }
         guard text.contains("$") else { return text }
         guard !text.replacing(#/\$\{\w+\}/#, with: " ").contains("${") else { return nil }
         let names = [
@@ -94,7 +99,7 @@ extension NginxFragment.Snippet {
     fileprivate mutating func apply(_ directive: NginxDirective) -> Bool {
         let arguments = directive.arguments
         // Options restrict the directive to certain statuses or content types.
-        guard !arguments.isEmpty, !directive.argument.hasPrefix("-") else { return false }
+        guard !arguments.isEmpty, !directive.firstArgument.hasPrefix("-") else { return false }
         switch directive.name {
         case "add_header" where arguments.count >= 2:
             guard let value = NginxFragment.template(arguments[1].trimmed) else { return false }

@@ -6,7 +6,9 @@ extension NginxImporter {
     /// The steps that deny unauthorized clients.
     func denySteps(in scope: NginxScope) -> [RoutingStep] {
         var steps: [RoutingStep] = []
-        let isDenied = ConditionExpression.not(isAllowed(in: scope)).resolved(ConditionExpression.ListenerInfo())
+        let isDenied = ConditionExpression.not(clientAllowedCondition(in: scope)).simplified(
+            ConditionExpression.ListenerInfo()
+        )
         if isDenied != .constant(false), !satisfiesAny(in: scope) {
             var route = ImportedRoute.status(403)
             route.origin = accessRules(in: scope).last { $0.name == "deny" }?.origin
@@ -15,7 +17,7 @@ extension NginxImporter {
             steps.append(.route(isDenied, route))
         }
         // With `satisfy any`, other addresses are denied if no supported authentication remains.
-        let addressSuffices = scope.lastDirective("satisfy")?.argument == "any" && !steps.isEmpty
+        let addressSuffices = scope.lastDirective("satisfy")?.firstArgument == "any" && !steps.isEmpty
         if let restriction = unsupportedRestriction(in: scope, addressSuffices: addressSuffices) {
             var route = ImportedRoute.status(403)
             route.origin = restriction.origin
@@ -29,14 +31,14 @@ extension NginxImporter {
     }
 
     /// The condition that the `allow` and `deny` rules admit the client IP.
-    func isAllowed(in scope: NginxScope) -> ConditionExpression {
+    func clientAllowedCondition(in scope: NginxScope) -> ConditionExpression {
         accessRules(in: scope).reversed().reduce(ConditionExpression.constant(true)) { rest, rule in
             switch rule.name {
-            case "allow": .any([Self.clientCondition(rule.argument), rest])
-            case "deny": .all([.not(Self.clientCondition(rule.argument)), rest])
+            case "allow": .any([Self.clientCondition(rule.firstArgument), rest])
+            case "deny": .all([.not(Self.clientCondition(rule.firstArgument)), rest])
             default: rest
             }
-        }.resolved(ConditionExpression.ListenerInfo())
+        }.simplified(ConditionExpression.ListenerInfo())
     }
 
     /// An unsupported directive in effect that restricts access by something other than the client IP.
@@ -52,7 +54,7 @@ extension NginxImporter {
         }
         let names = Set(scope.enclosingBlocks.joined().map(\.name))
         return names.sorted().lazy.compactMap { name -> NginxDirective? in
-            guard let last = scope.lastDirective(name), last.argument != "off",
+            guard let last = scope.lastDirective(name), last.firstArgument != "off",
                 case .denied? = NginxDirectiveTable.rule(for: name)?.resolved(for: last.arguments)
             else { return nil }
             return last

@@ -15,7 +15,7 @@ extension NginxImporter {
         let authenticated = requiringAuth(steps, for: key, value)
         // With `satisfy any`, allowed addresses skip authentication.
         return satisfiesAny(in: scope)
-            ? [.group(isAllowed(in: scope), steps), .group(.constant(true), authenticated)] : authenticated
+            ? [.group(clientAllowedCondition(in: scope), steps), .group(.constant(true), authenticated)] : authenticated
     }
 
     private func requiringAuth(_ steps: [RoutingStep], for key: String, _ value: Setting) -> [RoutingStep] {
@@ -33,18 +33,20 @@ extension NginxImporter {
 
     /// Whether either an allowed address or valid credentials are sufficient.
     func satisfiesAny(in scope: NginxScope) -> Bool {
-        guard scope.lastDirective("satisfy")?.argument == "any", case .key? = authentication(in: scope) else {
+        guard scope.lastDirective("satisfy")?.firstArgument == "any", case .key? = authentication(in: scope) else {
             return false
         }
-        return isAllowed(in: scope) != .constant(true)
+        return clientAllowedCondition(in: scope) != .constant(true)
     }
 
     /// The scope's authentication, or nil if it requires none.
     func authentication(in scope: NginxScope) -> AuthSetting? {
-        func inForce(_ name: String) -> NginxDirective? {
-            scope.lastDirective(name).flatMap { $0.argument == "off" ? nil : $0 }
+        func enabledDirective(_ name: String) -> NginxDirective? {
+            scope.lastDirective(name).flatMap { $0.firstArgument == "off" ? nil : $0 }
         }
-        let (password, service, token) = (inForce("auth_basic"), inForce("auth_request"), inForce("auth_jwt"))
+        let (password, service, token) = (
+            enabledDirective("auth_basic"), enabledDirective("auth_request"), enabledDirective("auth_jwt")
+        )
         guard let directive = password ?? service ?? token else { return nil }
         let all = [password, service, token].compactMap { $0 }
         if all.count > 1 {
@@ -55,13 +57,13 @@ extension NginxImporter {
     }
 
     private func basicAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
-        guard let file = scope.lastDirective("auth_basic_user_file")?.argument, !file.isEmpty, !file.contains("$")
+        guard let file = scope.lastDirective("auth_basic_user_file")?.firstArgument, !file.isEmpty, !file.contains("$")
         else {
             return .unusable(directive, advice: "set basic_auth.users_file")
         }
         var settings = Settings()
         settings["users_file"] = .text(resolvePath(file))
-        if !directive.argument.contains("$") { settings["realm"] = .text(directive.argument) }
+        if !directive.firstArgument.contains("$") { settings["realm"] = .text(directive.firstArgument) }
         settings["user_header"] = userHeader(in: scope).map { .text($0) }
         return .key("basic_auth", .mapping(settings))
     }
@@ -69,16 +71,16 @@ extension NginxImporter {
     /// Translates `auth_jwt` with a JWKS file or URL.
     private func jwtAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
         var settings = Settings()
-        if let file = scope.lastDirective("auth_jwt_key_file")?.argument, !file.contains("$") {
+        if let file = scope.lastDirective("auth_jwt_key_file")?.firstArgument, !file.contains("$") {
             settings["jwks_file"] = .text(resolvePath(file))
-        } else if let request = scope.lastDirective("auth_jwt_key_request")?.argument,
+        } else if let request = scope.lastDirective("auth_jwt_key_request")?.firstArgument,
             let pass = scope.enclosingBlocks.joined().last(where: {
                 $0.name == "location" && $0.arguments.last == request
             })?
             .block?
-            .last(where: { $0.name == "proxy_pass" }), !pass.argument.contains("$")
+            .last(where: { $0.name == "proxy_pass" }), !pass.firstArgument.contains("$")
         {
-            settings["jwks_url"] = .text(pass.argument)
+            settings["jwks_url"] = .text(pass.firstArgument)
         } else {
             return .unusable(directive, advice: "set jwt.jwks_file or jwt.jwks_url")
         }
@@ -95,27 +97,27 @@ extension NginxImporter {
         // Headers that carry JWT claims.
         for header in scope.allDirectives("proxy_set_header") where header.arguments.count == 2 {
             guard let name = header.arguments[1].wholeMatch(of: #/\$\{?jwt_claim_(\w+)\}?/#)?.output.1 else { continue }
-            settings[["claim_headers", header.argument]] = .text(String(name))
+            settings[["claim_headers", header.firstArgument]] = .text(String(name))
         }
         return .key("jwt", .mapping(settings))
     }
 
     private func forwardAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
         let locations = scope.enclosingBlocks.joined().filter { $0.name == "location" }
-        let exact = locations.last { $0.arguments.last == directive.argument }
-        let location = exact ?? scope.location(for: directive.argument)?.directive
+        let exact = locations.last { $0.arguments.last == directive.firstArgument }
+        let location = exact ?? scope.location(for: directive.firstArgument)?.directive
         // The location may fall back to a named location.
         let name = location?.block?.last { $0.name == "try_files" }?.arguments.last
-        let next = name.flatMap { name in locations.last { $0.argument == name } }
+        let next = name.flatMap { name in locations.last { $0.firstArgument == name } }
         guard
             let pass = (location?.block ?? []).last(where: { $0.name == "proxy_pass" })
-                ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !hasPath(pass),
-            let target = NginxTarget(pass.argument, isGRPC: false), target.path?.contains("$") != true,
+                ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !proxyPassHasURI(pass),
+            let target = NginxTarget(pass.firstArgument, isGRPC: false), target.path?.contains("$") != true,
             let pool = pool(for: target, in: scope)
         else { return .unusable(directive, advice: "set forward_auth.pool to the auth service") }
         var settings = Settings()
         settings["pool"] = .text(pool)
-        settings["path"] = .text(target.path ?? directive.argument)
+        settings["path"] = .text(target.path ?? directive.firstArgument)
         let headers = scope.allDirectives("auth_request_set").compactMap {
             NginxTemplate.authResponseHeader($0).map { Setting.text($0) }
         }
@@ -125,8 +127,8 @@ extension NginxImporter {
     }
 
     /// Whether a `proxy_pass` has a URI, which replaces the matched part of the path.
-    private func hasPath(_ pass: NginxDirective) -> Bool {
-        !(NginxTarget(pass.argument, isGRPC: false)?.path ?? "").isEmpty
+    private func proxyPassHasURI(_ pass: NginxDirective) -> Bool {
+        !(NginxTarget(pass.firstArgument, isGRPC: false)?.path ?? "").isEmpty
     }
 
     /// The login URL for a 401 from the auth service: the error page, or the target of its named location.

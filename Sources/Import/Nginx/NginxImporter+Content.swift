@@ -9,9 +9,13 @@ extension NginxImporter {
         let steps = requiringAuth(unauthenticatedContent(block, in: scope, location: location), in: scope)
         // Methods that `limit_except` does not list may have separate authentication or a separate backend.
         guard let limit = scope.limit, let own = limit.block,
-            Self.hasHandler(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
+            Self.hasContentHandler(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
         else { return steps }
-        let others = contentSteps(of: Self.hasHandler(own) ? own : block, in: scope.entering(own), location: location)
+        let others = contentSteps(
+            of: Self.hasContentHandler(own) ? own : block,
+            in: scope.entering(own),
+            location: location
+        )
         return [.group(limit.methodCondition, steps), .group(.constant(true), others)]
     }
 
@@ -21,12 +25,12 @@ extension NginxImporter {
     {
         let steps = denySteps(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.deniesRequests { return steps }
-        let handlers = block.filter { Self.handlerDirectives.contains($0.name) && $0.argument != "off" }
+        let handlers = block.filter { Self.handlerDirectives.contains($0.name) && $0.firstArgument != "off" }
         let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
         // Next to `proxy_pass`, `try_files` proxies only requests for existing files.
-        let hasTryFiles = scope.tryFiles != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
-        if hasTryFiles, let tried = scope.tryFiles,
-            redirectDepth >= Self.maxRedirectDepth || fallbackLocation(after: tried, in: scope) == nil
+        let hasTryFiles = scope.tryFilesDirective != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
+        if hasTryFiles, let tried = scope.tryFilesDirective,
+            internalRedirectDepth >= Self.maxInternalRedirectDepth || fallbackLocation(after: tried, in: scope) == nil
         {
             let advice = "nginx proxied only requests for existing files: add a route with 'pool' to proxy all"
             let comment = remarks.add(.returns501, tried.text, at: tried.position, advice)
@@ -42,15 +46,15 @@ extension NginxImporter {
             default: return steps + [notImplementedStep(directive)]
             }
         }
-        if let tried = scope.tryFiles, redirectDepth < Self.maxRedirectDepth,
+        if let tried = scope.tryFilesDirective, internalRedirectDepth < Self.maxInternalRedirectDepth,
             let next = fallbackLocation(after: tried, in: scope)
         {
-            redirectDepth += 1
-            defer { redirectDepth -= 1 }
+            internalRedirectDepth += 1
+            defer { internalRedirectDepth -= 1 }
             let serving = next.directive.block ?? []
             // A named location inherits from the server, not from the location that refers to it.
             var inner = scope.serverScope.entering(serving)
-            let comments = reportDirectives(serving)
+            let comments = reportUnsupportedDirectives(serving)
             let rewriting = rewritePhase(serving, in: &inner, location: next)
             var rest = rewriting.isOver ? [] : contentSteps(of: serving, in: inner, location: location)
             // The server's access rules were already applied, unless this location overrides them.
@@ -83,7 +87,7 @@ extension NginxImporter {
     /// The named proxy location that `try_files` falls back to, if any.
     private func fallbackLocation(after tried: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tried.arguments.last, !last.hasPrefix("=") else { return nil }
-        let named = scope.enclosingBlocks.joined().filter { $0.name == "location" && $0.argument == last }.last
+        let named = scope.enclosingBlocks.joined().filter { $0.name == "location" && $0.firstArgument == last }.last
         let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
         guard let found, found.isProxied, !scope.enclosingBlocks.contains(found.directive.block ?? []) else {
             return nil
@@ -110,7 +114,7 @@ extension NginxImporter {
         -> [RoutingStep]
     {
         if let shares = splitClients(directive, in: scope) { return [shares] }
-        return scope.possibleValues(directive.argument).map { possible in
+        return scope.possibleValues(directive.firstArgument).map { possible in
             guard let target = NginxTarget(possible.text, isGRPC: directive.name == "grpc_pass"),
                 let pool = pool(for: target, in: scope)
             else {
@@ -120,10 +124,10 @@ extension NginxImporter {
             }
             var route = ImportedRoute.pool(pool)
             route.origin = directive.origin
-            route.settings = settings(in: scope, target: target, pool: pool)
-            if case .path(let expression)? = scope.groups { route.captures.captureRegex = expression }
+            route.settings = proxyRouteSettings(in: scope, target: target, pool: pool)
+            if case .path(let expression)? = scope.captureGroups { route.captures.captureRegex = expression }
             if let path = target.path, !path.isEmpty {
-                let isVerbatim = directive.argument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
+                let isVerbatim = directive.firstArgument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
                 rewrite(&route, to: path, isVerbatim: isVerbatim, location: location, in: scope)
             }
             return .route(possible.when, route)
@@ -133,27 +137,27 @@ extension NginxImporter {
     /// Translates `split_clients` into weighted pools.
     private func splitClients(_ directive: NginxDirective, in scope: NginxScope) -> RoutingStep? {
         let splits = scope.enclosingBlocks.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
-        guard let split = splits.last(where: { directive.argument.contains($0.arguments[1]) }) else { return nil }
+        guard let split = splits.last(where: { directive.firstArgument.contains($0.arguments[1]) }) else { return nil }
         var rest = 10_000
         var shares: [Setting] = []
         var settings = Settings()
         for share in split.block ?? [] {
-            let text = directive.argument.replacing(split.arguments[1], with: share.argument)
+            let text = directive.firstArgument.replacing(split.arguments[1], with: share.firstArgument)
             guard let target = NginxTarget(text, isGRPC: false), let pool = pool(for: target, in: scope) else {
                 return nil
             }
             let weight = Double(share.name.dropLast()).map { min(10_000, max(0, Int(clamping: $0 * 100))) } ?? rest
             rest -= weight
             shares.append(["pool": .text(pool), "weight": .text("\(weight)")])
-            settings = self.settings(in: scope, target: target, pool: nil)
+            settings = self.proxyRouteSettings(in: scope, target: target, pool: nil)
         }
         var route = ImportedRoute(target: Settings())
         route.target["pools"] = .list(shares)
-        let key = split.argument
+        let key = split.firstArgument
         if key.contains("remote_addr") { route.target["split_key"] = "client_ip" }
         if let cookie = key.wholeMatch(of: #/\$\{?cookie_(\w+)\}?/#) {
             route.target["split_key.cookie"] = .text(String(cookie.output.1))
-        } else if route.target["split_key"] == nil, let text = NginxTemplate(scope: scope).key(key) {
+        } else if route.target["split_key"] == nil, let text = NginxTemplate(scope: scope).hashKeyTemplate(key) {
             route.target["split_key"] = .text(text)
         }
         settings["rewrite.host"] = nil
@@ -190,8 +194,8 @@ extension NginxImporter {
             if !hasQuery, isVerbatim { route.settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             return
         }
-        guard path != location.text else { return }
+        guard path != location.pathPattern else { return }
         if location.kind == .exact { return route.settings["rewrite.path"] = .text(path) }
-        route.replacePrefix(location.text, with: path)
+        route.replacePrefix(location.pathPattern, with: path)
     }
 }

@@ -17,7 +17,7 @@ extension NginxImporter {
             else { return nil }
             route = other
             reportHeaderDifferences(of: other, in: scope)
-            if let tried = scope.tryFiles, authentication(in: scope) == nil,
+            if let tried = scope.tryFilesDirective, authentication(in: scope) == nil,
                 ["basic_auth", "forward_auth", "jwt"].contains(where: { other.settings[$0] != nil })
             {
                 let advice = "static files also require authentication; add a separate route for them"
@@ -26,9 +26,9 @@ extension NginxImporter {
         } else {
             route.settings = fileSettings(in: scope)
         }
-        var steps = scriptSteps(&directory, in: scope, location: location)
+        var steps = scriptProtectionSteps(&directory, in: scope, location: location)
         var rest = next == nil ? ImportedRoute.status(404) : route
-        if let tried = scope.tryFiles {
+        if let tried = scope.tryFilesDirective {
             if let end = readTryFiles(of: tried, in: &directory, scope, hasNext: next != nil) {
                 rest.target = end.target
             }
@@ -37,7 +37,7 @@ extension NginxImporter {
             addFallbackPage(&directory, in: scope)
         }
         if rest.target["respond.status"] != "404" { route.target = rest.target }
-        directory.isPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
+        directory.servesPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
         directory.mediaTypesByExtension = mediaTypes(in: scope).byEnding
         if scope.isOn("autoindex"), let list = scope.lastDirective("autoindex") {
             remarks.add(
@@ -50,15 +50,15 @@ extension NginxImporter {
         reportDotfiles(directive, in: scope, location: location)
         reportSkippedRedirects(from: directory, in: scope, location: location)
         if steps.isEmpty, !directory.servesDirectoryRequests, location?.mayEndInSlash ?? true,
-            next != nil || hasIndex(directory)
+            next != nil || hasIndexFile(directory)
         {
             rest.settings["rewrite.path"] = nil
             steps.append(.route(Self.trailingSlashCondition, rest))
         }
-        if next == nil { addPageRules(&route, directory, in: scope, location: location) }
+        if next == nil { addIndexPageHeaderRules(&route, directory, in: scope, location: location) }
         route.target["files"] = .mapping(directory.settings)
         directory.replacePath(of: &route)
-        if directory.file != nil, case .path(let expression)? = scope.groups {
+        if directory.filePathTemplate != nil, case .path(let expression)? = scope.captureGroups {
             route.captures.captureRegex = expression
         }
         route.origin = directive.origin
@@ -88,7 +88,7 @@ extension NginxImporter {
     private func reportHeaderDifferences(of route: ImportedRoute, in scope: NginxScope) {
         let own = responseHeaders(in: scope)
         let keys = ["response_headers", "response_rules"]
-        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tryFiles else {
+        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tryFilesDirective else {
             return
         }
         let advice =
@@ -97,7 +97,7 @@ extension NginxImporter {
     }
 
     /// Whether an index file currently exists in the directory.
-    private func hasIndex(_ directory: NginxDocumentRoot) -> Bool {
+    private func hasIndexFile(_ directory: NginxDocumentRoot) -> Bool {
         directory.indexFiles.contains { !environment.paths(matching: "\(directory.path)/\($0)").isEmpty }
     }
 
@@ -154,7 +154,11 @@ extension NginxImporter {
     }
 
     /// Steps that prevent index scripts, and files with the same extension, from being served as source.
-    private func scriptSteps(_ directory: inout NginxDocumentRoot, in scope: NginxScope, location: NginxLocation?)
+    private func scriptProtectionSteps(
+        _ directory: inout NginxDocumentRoot,
+        in scope: NginxScope,
+        location: NginxLocation?
+    )
         -> [RoutingStep]
     {
         func isScript(_ name: String) -> Bool {
@@ -200,7 +204,7 @@ extension NginxImporter {
     ) -> ImportedRoute? {
         var tryPaths = directive.arguments.map { $0.replacing("${uri}", with: "$uri") }
         var rest: ImportedRoute? = hasNext ? nil : .status(404)
-        let last = scope.page(named: tryPaths.popLast() ?? "")
+        let last = scope.resolveNamedPage(named: tryPaths.popLast() ?? "")
         if last.hasPrefix("=") {
             rest = .status(Int(last.dropFirst()).flatMap { 200...599 ~= $0 ? $0 : nil } ?? 404)
         } else if !hasNext, let page = fallbackPagePath(last, of: directory, in: scope) {
@@ -236,13 +240,13 @@ extension NginxImporter {
             return nil
         }
         if path.contains("$uri") { return path }
-        guard path.hasPrefix("/"), !path.contains("$"), directory.file == nil else { return nil }
-        if let prefix = directory.prefix {
+        guard path.hasPrefix("/"), !path.contains("$"), directory.filePathTemplate == nil else { return nil }
+        if let prefix = directory.aliasedPrefix {
             return path.hasPrefix(prefix) ? "/" + path.dropFirst(prefix.count).drop { $0 == "/" } : nil
         }
         let candidate = scope.serverScope.entering(scope.location(for: path)?.directive.block ?? [])
         return NginxDocumentRoot(candidate, path: self.resolvePath).map {
-            $0.prefix == nil && $0.path == directory.path
+            $0.aliasedPrefix == nil && $0.path == directory.path
         }
             ?? false
             ? path : nil
@@ -262,7 +266,7 @@ extension NginxImporter {
     // MARK: Index and fallback pages with separate locations
 
     /// Adds the headers from the location of an index or fallback page, which nginx reaches by internal redirect.
-    private func addPageRules(
+    private func addIndexPageHeaderRules(
         _ route: inout ImportedRoute,
         _ directory: NginxDocumentRoot,
         in scope: NginxScope,
@@ -270,8 +274,8 @@ extension NginxImporter {
     ) {
         let pages =
             directory.tryPaths.filter { !$0.contains("$") }
-            + ((location?.text ?? "/") == "/" ? directory.indexFiles.map { "/\($0)" } : [])
-        guard directory.prefix == nil, let page = pages.first(where: { !$0.hasSuffix("/") }),
+            + ((location?.pathPattern ?? "/") == "/" ? directory.indexFiles.map { "/\($0)" } : [])
+        guard directory.aliasedPrefix == nil, let page = pages.first(where: { !$0.hasSuffix("/") }),
             let candidate = scope.location(for: page), candidate.directive != location?.directive,
             candidate.directive.block?.contains(where: { ["add_header", "expires"].contains($0.name) }) ?? false
         else { return }

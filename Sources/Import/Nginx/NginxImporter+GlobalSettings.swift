@@ -5,24 +5,24 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports process-wide settings, such as logging.
     func readGlobalSettings(_ scope: NginxScope) {
-        site.settings = mappedSettings(of: .topLevel, in: scope)
-        if site.settings["log.level"] == "error" || site.settings["log.level"] == "info" {
-            site.settings["log.level"] = nil
+        importedConfig.settings = mappedSettings(of: .topLevel, in: scope)
+        if importedConfig.settings["log.level"] == "error" || importedConfig.settings["log.level"] == "info" {
+            importedConfig.settings["log.level"] = nil
         }
         let logs = scope.enclosingBlocks.joined().flatMap { directive in
             directive.name == "access_log" ? [directive] : (directive.block ?? []).filter { $0.name == "access_log" }
-        }.filter { $0.argument != "off" }
+        }.filter { $0.firstArgument != "off" }
         guard let log = logs.first else { return }
-        for other in logs.dropFirst() where other.argument != log.argument {
+        for other in logs.dropFirst() where other.firstArgument != log.firstArgument {
             remarks.add(.changed, other.text, at: other.position, "all listeners share one access log")
         }
-        let name = log.argument.split(separator: "/").last.map(String.init) ?? "access.log"
-        let isStandard = log.argument == "/dev/stdout"
-        site.settings["log.access.to"] = isStandard ? "stdout" : .text("/var/log/apus/\(name)")
-        site.settings["log.access.format"] = format(of: log, in: scope)
-        if log.argument.hasPrefix("syslog:") {
+        let name = log.firstArgument.split(separator: "/").last.map(String.init) ?? "access.log"
+        let isStandard = log.firstArgument == "/dev/stdout"
+        importedConfig.settings["log.access.to"] = isStandard ? "stdout" : .text("/var/log/apus/\(name)")
+        importedConfig.settings["log.access.format"] = accessLogFormat(of: log, in: scope)
+        if log.firstArgument.hasPrefix("syslog:") {
             // syslog:server=HOST,facility=local7,tag=nginx
-            let options = log.argument.dropFirst(7).split(separator: ",").map {
+            let options = log.firstArgument.dropFirst(7).split(separator: ",").map {
                 $0.split(separator: "=", maxSplits: 1).map(String.init)
             }
             func value(_ name: String) -> String? { options.first { $0.first == name }?.last }
@@ -31,16 +31,17 @@ extension NginxImporter {
                 facility: value("facility") ?? "local7",
                 tag: value("tag")
             )
-            site.settings["log.access.to"] = "syslog"
-            site.settings["log.syslog"] = target.settings
+            importedConfig.settings["log.access.to"] = "syslog"
+            importedConfig.settings["log.syslog"] = target.settings
         }
     }
 
-    private func format(of log: NginxDirective, in scope: NginxScope) -> Setting {
+    private func accessLogFormat(of log: NginxDirective, in scope: NginxScope) -> Setting {
         let combined =
             #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
         let name = log.arguments.dropFirst().first { !$0.contains("=") } ?? "combined"
-        guard name != "combined", let format = scope.allDirectives("log_format").last(where: { $0.argument == name })
+        guard name != "combined",
+            let format = scope.allDirectives("log_format").last(where: { $0.firstArgument == name })
         else {
             return "combined"
         }

@@ -21,18 +21,18 @@ extension NginxImporter {
     func readRequestHeaders(_ settings: inout Settings, in scope: NginxScope, target: NginxTarget) {
         let headers =
             scope.allDirectives("proxy_set_header") + (target.isGRPC ? scope.allDirectives("grpc_set_header") : [])
-        var host: String? = target.host
+        var host: String? = target.defaultHostHeader
         if !scope.isOn("proxy_pass_request_headers", otherwise: true) {
             // With `proxy_pass_request_headers off`, nginx sends no X-Forwarded-* headers either.
             settings["request_headers.remove"] = .list(["*"] + Self.automaticHeaders.keys.sorted().map { .text($0) })
         }
         for header in headers where header.arguments.count == 2 {
-            let (name, value) = (header.argument.lowercased(), header.arguments[1])
-            let certain = scope.singleValue(value, keepsTables: true) ?? value
+            let (name, value) = (header.firstArgument.lowercased(), header.arguments[1])
+            let certain = scope.singleValue(value, keepsMapVariables: true) ?? value
             if Self.hopByHopHeaders.contains(name) { continue }
             if Self.automaticHeaders[name]?.contains(certain) ?? false {
-                site.passesForwardedHeaders =
-                    site.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
+                importedConfig.passesForwardedHeaders =
+                    importedConfig.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
                 Self.keepHeader(name, in: &settings)
             } else if name == "host" {
                 let keepsHost = ["$host", "$http_host", "$host:$server_port", "$server_name"].contains(value)
@@ -77,7 +77,7 @@ extension NginxImporter {
         to settings: inout Settings,
         in scope: NginxScope
     ) {
-        let name = header.argument
+        let name = header.firstArgument
         func remove() { settings.append([.text(name)], to: ["request_headers", "remove"]) }
         if value.isEmpty { return remove() }
         // `jwt` sets claim headers. Without JWT authentication, remove the header.
@@ -119,7 +119,7 @@ extension NginxImporter {
             $0.arguments.last?.contains("remote_user") ?? false
         }
         let plain = headers.first { ["$remote_user", "${remote_user}"].contains($0.arguments.last) }
-        return plain?.argument ?? (headers.isEmpty ? nil : "X-Remote-User")
+        return plain?.firstArgument ?? (headers.isEmpty ? nil : "X-Remote-User")
     }
 
     private func remoteUserTemplate(_ value: String, of user: String, in scope: NginxScope) -> String? {
@@ -151,11 +151,11 @@ extension NginxImporter {
                 separator: " "
             )
             // The imported listener does not serve HTTP/3.
-            if header.argument.lowercased() == "alt-svc", line.contains("h3") { continue }
+            if header.firstArgument.lowercased() == "alt-svc", line.contains("h3") { continue }
             if header.arguments.last == "always" || isSuccess == true {
-                settings.append([.text(line)], to: ["response_headers", "add", header.argument])
+                settings.append([.text(line)], to: ["response_headers", "add", header.firstArgument])
             } else if isSuccess == nil {
-                onSuccess.append([.text(line)], to: ["add", header.argument])
+                onSuccess.append([.text(line)], to: ["add", header.firstArgument])
             }
         }
         if let expires = scope.lastDirective("expires"), isSuccess != false {
@@ -172,19 +172,19 @@ extension NginxImporter {
             settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
             return settings
         }
-        if site.hasInternalRedirects {
+        if importedConfig.hasInternalRedirects {
             rules.append([
                 "match": ["headers": ["x-accel-redirect": ["present": "true"]]], "status": "501",
                 "headers": ["remove": "x-accel-redirect"],
             ])
         }
         // Remove hidden headers first, so that headers added under the same name survive.
-        let passed = scope.allDirectives("proxy_pass_header").map { $0.argument.lowercased() }
+        let passed = scope.allDirectives("proxy_pass_header").map { $0.firstArgument.lowercased() }
         let added =
             (settings["response_headers.add"] ?? .list([])).settings.entries
             + (onSuccess["add"]?.settings.entries ?? [])
         let hidden = (scope.allDirectives("proxy_hide_header") + scope.allDirectives("grpc_hide_header")).map(
-            \.argument
+            \.firstArgument
         )
         let replaced = hidden.filter { name in added.contains { $0.key.lowercased() == name.lowercased() } }
         let first = Self.defaultHiddenHeaders.filter { !passed.contains($0) } + replaced
@@ -205,12 +205,12 @@ extension NginxImporter {
         _ settings: inout Settings,
         _ onSuccess: inout Settings
     ) {
-        guard expires.argument != "off" else { return }
-        if let rules = expiryByType(expires, in: scope) {
+        guard expires.firstArgument != "off" else { return }
+        if let rules = expiresRulesByContentType(expires, in: scope) {
             if status == nil { settings.append(rules, to: ["response_rules"]) }
             return
         }
-        guard let value = Self.expiry(expires) else {
+        guard let value = Self.expiresSetting(expires) else {
             remarks.add(
                 .notImported,
                 expires.text,
@@ -223,7 +223,9 @@ extension NginxImporter {
             settings.append([["expires": value]], to: ["response_rules"])
         } else {
             let age = ["epoch": "no-cache", "max": "max-age=315360000"][value.text ?? ""]
-            let seconds = UnitConverter.parseDuration(expires.argument, unit: 1_000).map { "max-age=\($0 / 1_000)" }
+            let seconds = UnitConverter.parseDuration(expires.firstArgument, unit: 1_000).map {
+                "max-age=\($0 / 1_000)"
+            }
             settings.append([.text(age ?? seconds ?? "no-cache")], to: ["response_headers", "add", "Cache-Control"])
         }
     }
@@ -231,10 +233,10 @@ extension NginxImporter {
     /// Translates an `expires` value.
     ///
     /// Returns nil if it is unsupported.
-    static func expiry(_ expires: NginxDirective) -> Setting? {
+    static func expiresSetting(_ expires: NginxDirective) -> Setting? {
         guard expires.arguments.count == 1 else { return nil }
-        switch expires.argument {
-        case "epoch", "max": return .text(expires.argument)
+        switch expires.firstArgument {
+        case "epoch", "max": return .text(expires.firstArgument)
         case let time where time.hasPrefix("-"): return "epoch"
         case let time:
             return UnitConverter.parseDuration(time, unit: 1_000).map {
@@ -245,7 +247,8 @@ extension NginxImporter {
 
     /// Translates `charset`, which is appended to text content types that have none.
     private func charsetRule(in scope: NginxScope) -> Setting? {
-        guard let charset = scope.lastDirective("charset")?.argument, charset != "off", !charset.contains("$") else {
+        guard let charset = scope.lastDirective("charset")?.firstArgument, charset != "off", !charset.contains("$")
+        else {
             return nil
         }
         let usual = [

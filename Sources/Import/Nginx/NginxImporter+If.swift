@@ -16,23 +16,23 @@ extension NginxImporter {
     ) -> [RoutingStep] {
         if let steps = steps(forMissingFiles: directive, in: scope, location: location) { return steps }
         let block = directive.block ?? []
-        let when = fileTest(directive, in: scope) ?? NginxCondition.expression(directive, in: scope)
+        let when = evaluateFileTest(directive, in: scope) ?? NginxCondition.expression(directive, in: scope)
         var inner = scope.entering(block)
-        let comments = reportDirectives(block)
-        let outerGroups = scope.groups
+        let comments = reportUnsupportedDirectives(block)
+        let outerGroups = scope.captureGroups
         if let found = NginxCondition.captureGroups(of: directive, in: scope) {
-            inner.groups = found.groups
-            if let expression = NginxCondition.words(of: directive)?.last {
+            inner.captureGroups = found.groups
+            if let expression = NginxCondition.conditionTokens(of: directive)?.last {
                 inner.defineVariables(groupsOf: expression, in: found.key)
             }
         }
-        scope.groups = inner.groups
+        scope.captureGroups = inner.captureGroups
         for set in block where set.name == "set" { scope.set(set, when: when) }
-        scope.groups = outerGroups
+        scope.captureGroups = outerGroups
         var steps = rewritePhase(block, in: &inner, location: location)
-        if !steps.isOver, Self.affectsHandler(block) {
+        if !steps.isOver, Self.affectsContentHandler(block) {
             // The location's handler also serves these requests, with the settings of the `if`.
-            let own = Self.hasHandler(block) ? block : location?.directive.block ?? block
+            let own = Self.hasContentHandler(block) ? block : location?.directive.block ?? block
             let isOn = block.contains { $0.name == "break" }
             let later = rewritePhase(isOn ? [] : rest, in: &inner, location: location)
             steps.steps += later.steps
@@ -53,7 +53,9 @@ extension NginxImporter {
     }
 
     /// Whether a block has a directive that serves requests.
-    static func hasHandler(_ block: [NginxDirective]) -> Bool { block.contains { handlerDirectives.contains($0.name) } }
+    static func hasContentHandler(_ block: [NginxDirective]) -> Bool {
+        block.contains { handlerDirectives.contains($0.name) }
+    }
 
     /// Content handler directives.
     static let handlerDirectives: Set = [
@@ -63,7 +65,7 @@ extension NginxImporter {
     ]
 
     /// Whether an `if` contains more than rewrite-phase directives.
-    private static func affectsHandler(_ block: [NginxDirective]) -> Bool {
+    private static func affectsContentHandler(_ block: [NginxDirective]) -> Bool {
         let others: Set = ["set", "break", "return", "rewrite", "if", "access_log", "error_log", "root", "limit_rate"]
         return block.contains { directive in
             guard !others.contains(directive.name) else { return false }
@@ -86,37 +88,39 @@ extension NginxImporter {
         -> [RoutingStep]?
     {
         let hasLocations = scope.serverScope.enclosingBlocks.last?.contains { $0.name == "location" } ?? false
-        guard let words = NginxCondition.words(of: directive), words.count == 2, ["!-e", "!-f"].contains(words[0]),
+        guard let words = NginxCondition.conditionTokens(of: directive), words.count == 2,
+            ["!-e", "!-f"].contains(words[0]),
             Self.requestedFileVariables.contains(words[1]), location != nil || !hasLocations
         else { return nil }
         let block = directive.block ?? []
         let tryPaths = words[0] == "!-e" ? ["$uri", "$uri/"] : ["$uri"]
-        func tried(_ last: String) -> NginxScope {
+        func scopeWithTryFiles(_ last: String) -> NginxScope {
             scope.entering([
                 NginxDirective(name: "try_files", arguments: tryPaths + [last], position: directive.position)
             ])
         }
-        if Self.hasHandler(block) {
+        if Self.hasContentHandler(block) {
             let next = contentSteps(of: block, in: scope.entering(block), location: location)
-            return staticFileSteps(in: tried("@next"), location: location, next: next)
+            return staticFileSteps(in: scopeWithTryFiles("@next"), location: location, next: next)
         }
         guard let rewrite = block.first(where: { $0.name == "rewrite" }), rewrite.arguments.count > 1,
             !["redirect", "permanent"].contains(rewrite.arguments.last)
         else { return nil }
         let page = rewrite.arguments[1].prefix { $0 != "?" }
         return page.hasPrefix("/") && !page.contains("$")
-            ? staticFileSteps(in: tried(String(page)), location: location) : nil
+            ? staticFileSteps(in: scopeWithTryFiles(String(page)), location: location) : nil
     }
 
     /// Evaluates a file test such as `-f`.
     ///
     /// Returns nil for other conditions.
-    private func fileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
-        guard let words = NginxCondition.words(of: directive), words.count == 2, words[0].contains(#/^!?-[fdex]$/#)
+    private func evaluateFileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
+        guard let words = NginxCondition.conditionTokens(of: directive), words.count == 2,
+            words[0].contains(#/^!?-[fdex]$/#)
         else {
             return nil
         }
-        let root = scope.lastDirective("root").map { resolvePath($0.argument) } ?? ""
+        let root = scope.lastDirective("root").map { resolvePath($0.firstArgument) } ?? ""
         let file = scope.singleValue(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
         let dependsOnRequest = file.contains("$")
         let advice =

@@ -14,9 +14,9 @@ extension NginxImporter {
             if unit == "connections", scope.enclosingBlocks.joined().contains(where: { $0.name == "location" }) {
                 reportLimitStatus("limit_conn_status", of: limit, in: scope)
             }
-            let name = "zone=\(limit.argument)"
+            let name = "zone=\(limit.firstArgument)"
             let zone = zones.last { zone in zone.arguments.contains { $0.split(separator: ":").first == name[...] } }
-            guard let key = zone?.argument.filter({ !"${}".contains($0) }) else {
+            guard let key = zone?.firstArgument.filter({ !"${}".contains($0) }) else {
                 remarks.add(.notImported, limit.text, at: limit.position, "undefined zone; set client_limit")
                 continue
             }

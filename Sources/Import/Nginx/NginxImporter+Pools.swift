@@ -5,19 +5,19 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports an nginx `upstream` block as a pool.
     func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
-        let name = NameSanitizer.uniqueName(upstream.argument, taken: site.pools.map(\.name))
-        poolNamesByUpstream[upstream.argument] = name
+        let name = NameSanitizer.uniqueName(upstream.firstArgument, taken: importedConfig.pools.map(\.name))
+        poolNamesByUpstream[upstream.firstArgument] = name
         let block = upstream.block ?? []
-        let index = site.findOrAddPool(named: name)
+        let index = importedConfig.findOrAddPool(named: name)
         let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstreamRules[$0] }
-        var pool = site.pools[index]
-        pool.comments = reportDirectives(block, in: table)
+        var pool = importedConfig.pools[index]
+        pool.comments = reportUnsupportedDirectives(block, in: table)
         pool.settings = mappedSettings(of: .pool, in: NginxScope(enclosingBlocks: [block]), table: table)
-        if let hash = block.last(where: { $0.name == "hash" }) { readHash(hash, outer, &pool) }
-        if let sticky = block.last(where: { $0.name == "sticky" }) { readSticky(sticky, &pool) }
+        if let hash = block.last(where: { $0.name == "hash" }) { readHashBalancing(hash, outer, &pool) }
+        if let sticky = block.last(where: { $0.name == "sticky" }) { readStickySessions(sticky, &pool) }
         var backends: [Setting] = []
         for server in block where server.name == "server" {
-            guard let backend = backend(server, &pool) else { continue }
+            guard let backend = backendSetting(server, &pool) else { continue }
             let address = backend.text ?? backend.settings["address"]?.text
             if let duplicate = backends.firstIndex(where: { ($0.text ?? $0.settings["address"]?.text) == address }) {
                 let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
@@ -30,12 +30,12 @@ extension NginxImporter {
             }
         }
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
-        site.pools[index] = pool
+        importedConfig.pools[index] = pool
     }
 
-    private func backend(_ server: NginxDirective, _ pool: inout ImportedConfig.Pool) -> Setting? {
+    private func backendSetting(_ server: NginxDirective, _ pool: inout ImportedConfig.Pool) -> Setting? {
         var settings = Settings()
-        var address = NginxTarget.address(server.argument, port: 80)
+        var address = NginxTarget.address(server.firstArgument, port: 80)
         for option in server.arguments.dropFirst() {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             let (name, value) = (parts[0], parts.count > 1 ? parts[1] : "")
@@ -62,7 +62,7 @@ extension NginxImporter {
                     at: server.position,
                     "slow_start needs a health_check; set both for the pool"
                 )
-            case "service": address = "_\(value)._tcp.\(server.argument)"
+            case "service": address = "_\(value)._tcp.\(server.firstArgument)"
             case "resolve", "route": break
             default:
                 remarks.add(.notImported, "\(name) of \(server.text)", at: server.position, "has no known equivalent")
@@ -74,9 +74,9 @@ extension NginxImporter {
         return .mapping(settings)
     }
 
-    private func readHash(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
+    private func readHashBalancing(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
         let isConsistent = hash.arguments.contains("consistent")
-        let subject = NginxVariable.subject(String(hash.argument.filter { !"${}".contains($0) }))
+        let subject = NginxVariable.subject(String(hash.firstArgument.filter { !"${}".contains($0) }))
         pool.settings["algorithm"] = subject == .client && !isConsistent ? "ip_hash" : "consistent_hash"
         switch subject {
         case .client: break
@@ -84,7 +84,7 @@ extension NginxImporter {
         case .header(let name): pool.settings["hash_key.header"] = .text(name)
         case .cookie(let name): pool.settings["hash_key.cookie"] = .text(name)
         default:
-            if let key = NginxTemplate(scope: scope).key(hash.argument) {
+            if let key = NginxTemplate(scope: scope).hashKeyTemplate(hash.firstArgument) {
                 pool.settings["hash_key"] = .text(key)
                 return
             }
@@ -94,8 +94,8 @@ extension NginxImporter {
         }
     }
 
-    private func readSticky(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
-        guard sticky.argument == "cookie", sticky.arguments.count > 1 else {
+    private func readStickySessions(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
+        guard sticky.firstArgument == "cookie", sticky.arguments.count > 1 else {
             let advice = "set sticky.app_cookie to the name of the application's cookie"
             pool.comments.append(remarks.add(.notImported, sticky.text, at: sticky.position, advice))
             return
@@ -119,21 +119,23 @@ extension NginxImporter {
     ///
     /// Nil if the target has no address.
     func pool(for target: NginxTarget, in scope: NginxScope) -> String? {
-        let kind = (target.isSecure ? "s" : "") + (target.isGRPC ? "c" : "")
+        let kind = (target.usesTLS ? "s" : "") + (target.isGRPC ? "c" : "")
         let key = target.authority + "|" + kind
         if let name = poolNamesByTarget[key] { return name }
         let upstream = poolNamesByUpstream[target.authority]
         let isTaken = upstream.map { name in poolNamesByTarget.values.contains(name) } ?? false
         var pool = ImportedConfig.Pool(name: upstream ?? poolName(for: target))
-        if let upstream, let own = site.pools.first(where: { $0.name == upstream }) { pool = own }
+        if let upstream, let own = importedConfig.pools.first(where: { $0.name == upstream }) { pool = own }
         // Backends that are reached in two ways, such as with TLS and without, need two pools.
-        if upstream == nil || isTaken { pool.name = NameSanitizer.uniqueName(pool.name, taken: site.pools.map(\.name)) }
+        if upstream == nil || isTaken {
+            pool.name = NameSanitizer.uniqueName(pool.name, taken: importedConfig.pools.map(\.name))
+        }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
         pool.settings.addMissingEntries(from: mappedSettings(of: .pool, in: scope))
-        site.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
+        importedConfig.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
         if mayHaveMultipleBackends(pool), pool.settings["passive_health"]?.text == nil {
             let wait: Setting = "10s"
-            site.addDefaults(
+            importedConfig.addDefaults(
                 [
                     "passive_health.consecutive_failures": "1", "passive_health.base_ejection": wait,
                     "passive_health.max_ejection": wait,
@@ -146,9 +148,9 @@ extension NginxImporter {
             pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
         }
         if target.isGRPC { pool.settings["protocol"] = "h2" }
-        if target.isSecure { pool.settings["tls"] = .mapping(tls(in: scope, target: target)) }
+        if target.usesTLS { pool.settings["tls"] = .mapping(backendTLSSettings(in: scope, target: target)) }
         readHealthCheck(in: scope, &pool)
-        site.pools[site.findOrAddPool(named: pool.name)] = pool
+        importedConfig.pools[importedConfig.findOrAddPool(named: pool.name)] = pool
         poolNamesByTarget[key] = pool.name
         return pool.name
     }
@@ -173,20 +175,20 @@ extension NginxImporter {
         return String(host)
     }
 
-    private func tls(in scope: NginxScope, target: NginxTarget) -> Settings {
+    private func backendTLSSettings(in scope: NginxScope, target: NginxTarget) -> Settings {
         var tls = Settings()
         let kind = target.isGRPC ? "grpc_ssl_" : "proxy_ssl_"
         // nginx does not verify backend certificates by default.
         if !scope.isOn(kind + "verify") {
             tls["verify"] = "false"
         } else {
-            tls["ca"] = scope.lastDirective(kind + "trusted_certificate").map { .text($0.argument) }
+            tls["ca"] = scope.lastDirective(kind + "trusted_certificate").map { .text($0.firstArgument) }
             if tls["ca"] != nil {
-                tls["verify_depth"] = .text(scope.lastDirective(kind + "verify_depth")?.argument ?? "1")
+                tls["verify_depth"] = .text(scope.lastDirective(kind + "verify_depth")?.firstArgument ?? "1")
             }
         }
         let name =
-            scope.lastDirective(kind + "name")?.argument
+            scope.lastDirective(kind + "name")?.firstArgument
             ?? (poolNamesByUpstream[target.authority] == nil ? nil : target.authority)
         if let name, ["$host", "$http_host", "$ssl_server_name"].contains(name) {
             tls["server_name"] = "${host}"
@@ -194,8 +196,8 @@ extension NginxImporter {
             tls["server_name"] = .text(name)
         }
         if scope.lastDirective(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
-        tls["certificate"] = scope.lastDirective(kind + "certificate").map { .text($0.argument) }
-        tls["key"] = scope.lastDirective(kind + "certificate_key").map { .text($0.argument) }
+        tls["certificate"] = scope.lastDirective(kind + "certificate").map { .text($0.firstArgument) }
+        tls["key"] = scope.lastDirective(kind + "certificate_key").map { .text($0.firstArgument) }
         return tls
     }
 

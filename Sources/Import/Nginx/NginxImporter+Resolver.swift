@@ -12,7 +12,7 @@ extension NginxImporter {
         let isUsed = all.contains { directive in
             switch directive.name {
             case "server": directive.arguments.contains("resolve")
-            case "proxy_pass", "grpc_pass": directive.argument.contains("$")
+            case "proxy_pass", "grpc_pass": directive.firstArgument.contains("$")
             default: false
             }
         }
@@ -28,9 +28,9 @@ extension NginxImporter {
             return
         }
         let written = known.map { $0.hasSuffix("]") ? String($0.dropFirst().dropLast()) : $0 }
-        site.settings["resolver.servers"] = .list(written.prefix(8).map { .text($0) })
+        importedConfig.settings["resolver.servers"] = .list(written.prefix(8).map { .text($0) })
         let time = resolver.arguments.last { $0.hasPrefix("valid=") }?.dropFirst("valid=".count)
-        site.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.convert([String($0)]) }
+        importedConfig.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.convert([String($0)]) }
         if resolver.arguments.contains("ipv6=off") {
             remarks.add(.changed, resolver.text, at: resolver.position, "IPv6 addresses of backends are used, too")
         }

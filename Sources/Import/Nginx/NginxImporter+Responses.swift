@@ -9,7 +9,7 @@ extension NginxImporter {
     func responseSettings(in scope: NginxScope, rewritesHost: Bool) -> Settings {
         var settings = errorPages(in: scope)
         settings["compression"] = compression(in: scope)
-        settings["rewrite_back"] = rewriteBack(in: scope, rewritesHost: rewritesHost)
+        settings["rewrite_back"] = rewriteBackSetting(in: scope, rewritesHost: rewritesHost)
         return settings
     }
 
@@ -28,7 +28,7 @@ extension NginxImporter {
             if directive.arguments.dropLast().contains("401"), scope.isOn("auth_request") { continue }
             let codes = directive.arguments.dropLast().compactMap(Int.init)
             guard !codes.isEmpty, codes.count == directive.arguments.count - 1, codes.allSatisfy({ 400...599 ~= $0 }),
-                let path = pageFile(directive.arguments.last ?? "", in: scope)
+                let path = errorPageFile(directive.arguments.last ?? "", in: scope)
             else {
                 let advice = "set error_pages to files that end in .html, .json or .txt"
                 remarks.add(.notImported, directive.text, at: directive.position, advice)
@@ -47,7 +47,7 @@ extension NginxImporter {
     }
 
     /// The file behind an error page URI, or nil if it is not a static file of a supported type.
-    private func pageFile(_ page: String, in scope: NginxScope) -> String? {
+    private func errorPageFile(_ page: String, in scope: NginxScope) -> String? {
         guard page.hasPrefix("/"), !page.contains("$"),
             [".html", ".htm", ".json", ".txt"].contains(where: page.lowercased().hasSuffix)
         else { return nil }
@@ -57,11 +57,11 @@ extension NginxImporter {
         let location = locations.max { ($0.arguments.last?.count ?? 0) < ($1.arguments.last?.count ?? 0) }
         let block = location?.block ?? []
         guard !block.contains(where: { $0.name == "return" || $0.name.hasSuffix("_pass") }) else { return nil }
-        if let alias = block.last(where: { $0.name == "alias" })?.argument {
+        if let alias = block.last(where: { $0.name == "alias" })?.firstArgument {
             return alias + page.dropFirst(location?.arguments.last?.count ?? 0)
         }
         // Fall back to the default root of Debian's nginx.
-        let root = scope.entering(block).lastDirective("root")?.argument ?? "/usr/share/nginx/html"
+        let root = scope.entering(block).lastDirective("root")?.firstArgument ?? "/usr/share/nginx/html"
         return root.hasPrefix("/") && !root.contains("$") ? MatchBuilder.withoutTrailingSlash(root) + page : nil
     }
 
@@ -76,15 +76,15 @@ extension NginxImporter {
         let types = scope.lastDirective("gzip_types")?.arguments ?? []
         if types.contains("*") {
             settings["types"] = "*/*"
-        } else if !types.allSatisfy(ResponseSettings.Compression.isText) {
+        } else if !types.allSatisfy(ResponseSettings.Compression.isCompressibleType) {
             settings["types"] = .list((["text/html"] + types.filter { $0 != "text/html" }).map { .text($0) })
         }
-        if let size = scope.lastDirective("gzip_min_length").flatMap({ UnitConverter.parseSize($0.argument) }),
+        if let size = scope.lastDirective("gzip_min_length").flatMap({ UnitConverter.parseSize($0.firstArgument) }),
             size != 1_024
         {
             settings["min_size"] = .text(UnitConverter.formatted(bytes: size))
         }
-        if let level = scope.lastDirective("gzip_comp_level")?.argument, level != "1" {
+        if let level = scope.lastDirective("gzip_comp_level")?.firstArgument, level != "1" {
             settings["level"] = .text(level)
         }
         return settings.isEmpty ? "true" : .mapping(settings)
@@ -92,7 +92,7 @@ extension NginxImporter {
 
     // MARK: Location and cookie rewriting
 
-    private func rewriteBack(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
+    private func rewriteBackSetting(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
         var settings = Settings()
         let keys = [
             ("proxy_redirect", "locations"), ("proxy_cookie_path", "cookie_paths"),

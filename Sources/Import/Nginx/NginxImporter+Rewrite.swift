@@ -10,20 +10,25 @@ extension NginxImporter {
         let flag = words.count > 2 ? words[2] : ""
         var rewrite = SimplifiedRewrite(words[0], words[1])
         var inner = scope
-        inner.groups = .path(rewrite.pathRegex)
-        func unserved(_ advice: String) -> ImportedRoute {
+        inner.captureGroups = .path(rewrite.pathRegex)
+        func fallBackTo501(_ advice: String) -> ImportedRoute {
             .notImplemented(remarks.add(.returns501, directive.text, at: directive.position, advice))
         }
         let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
         if isRedirect {
             // A route for /path/ also matches /path, which may have its own location.
-            if let old = rewrite.replacedPrefix, scope.location(for: old)?.text == old {
+            if let old = rewrite.replacedPrefix, scope.location(for: old)?.pathPattern == old {
                 rewrite.newPrefix = nil
                 rewrite.condition = .condition(.path, [Pattern(kind: .regexSearch, text: words[0])])
             }
             let status = flag == "permanent" ? 301 : 302
-            guard var route = NginxTemplate(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
-            else { return [.route(rewrite.condition, unserved("unsupported variable"))] }
+            guard
+                var route = NginxTemplate(scope: inner).redirect(
+                    to: rewrite.targetPath,
+                    status: status,
+                    keepsQuery: true
+                )
+            else { return [.route(rewrite.condition, fallBackTo501("unsupported variable"))] }
             (route.settings, route.origin) = (responseHeaders(in: scope, status: status), directive.origin)
             route.captures.captureRegex = rewrite.pathRegex
             // A prefix replacement needs no capture group.
@@ -33,15 +38,15 @@ extension NginxImporter {
                 route.target["redirect.path"] = nil
                 let prefix = path.dropLast(path == "${1}" ? 4 : 5)
                 route.target["redirect.path_prefix"] = prefix.isEmpty ? "/" : .text(String(prefix))
-                route.captures.prefix = rewrite.replacedPrefix
+                route.captures.replacedPrefix = rewrite.replacedPrefix
             }
             return [.route(rewrite.condition, route)]
         }
-        guard let target = NginxTemplate(scope: inner).template(rewrite.target),
+        guard let target = NginxTemplate(scope: inner).template(rewrite.targetPath),
             let steps = stepsAfterRewrite(directive, rewrite, target, in: scope, location: location)
-        else { return [.route(rewrite.condition, unserved("add a route with rewrite.path"))] }
+        else { return [.route(rewrite.condition, fallBackTo501("add a route with rewrite.path"))] }
         let changed = steps.map { step in
-            rewriting(step, rewrite, target) { unserved("nginx returns 500 here: use root instead of alias") }
+            rewriting(step, rewrite, target) { fallBackTo501("nginx returns 500 here: use root instead of alias") }
         }
         return [.group(rewrite.condition, changed)]
     }
@@ -54,16 +59,16 @@ extension NginxImporter {
         in scope: NginxScope,
         location: NginxLocation?
     ) -> [RoutingStep]? {
-        guard redirectDepth < Self.maxRedirectDepth else { return nil }
-        redirectDepth += 1
-        defer { redirectDepth -= 1 }
+        guard internalRedirectDepth < Self.maxInternalRedirectDepth else { return nil }
+        internalRedirectDepth += 1
+        defer { internalRedirectDepth -= 1 }
         let block = scope.enclosingBlocks.last ?? []
         let flag = directive.arguments.count > 2 ? directive.arguments[2] : ""
         // Without a flag, the location search restarts after the last directive, unless a `break` follows.
         let rest = block.drop { $0 != directive }
         let stays = flag == "break" || flag.isEmpty && rest.contains { $0.name == "break" }
         if stays, let location {
-            let own = Self.hasHandler(block) ? block : location.directive.block ?? []
+            let own = Self.hasContentHandler(block) ? block : location.directive.block ?? []
             return contentSteps(of: own, in: scope, location: nil)
         }
         // Search the server's locations again with the new path.
@@ -72,8 +77,13 @@ extension NginxImporter {
             enclosingBlocks: Array(scope.enclosingBlocks.prefix(2)),
             generatedMaps: scope.generatedMaps
         )
-        let search = LocationSearch(directive: directive, rewrite: rewrite, target: target, origin: location)
-        guard let found = locations(for: search, in: outer) else { return nil }
+        let search = LocationSearch(
+            directive: directive,
+            rewrite: rewrite,
+            rewrittenPathTemplate: target,
+            rewritingLocation: location
+        )
+        guard let found = matchingLocationSteps(for: search, in: outer) else { return nil }
         if found.isOver { return found.steps }
         return found.steps + contentSteps(of: scope.enclosingBlocks[1], in: scope.serverScope, location: nil)
     }
@@ -83,35 +93,38 @@ extension NginxImporter {
         var directive: NginxDirective
         var rewrite: SimplifiedRewrite
         /// The new path with Apus variables.
-        var target: String
+        var rewrittenPathTemplate: String
         /// The location that has the `rewrite`.
-        var origin: NginxLocation?
+        var rewritingLocation: NginxLocation?
 
         /// The literal prefix of the rewritten path.
-        var literalPrefix: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
+        var literalPrefix: Substring { rewrite.targetPath.prefix { $0 != "$" && $0 != "?" } }
         /// Whether the rewritten path depends on the request.
-        var dependsOnRequest: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
+        var dependsOnRequest: Bool { rewrite.targetPath.prefix { $0 != "?" }.contains("$") }
     }
 
     /// The steps of the locations that the rewritten path may match, and whether they handle every request.
     ///
     /// Returns nil if a location that matches all such paths cannot be translated.
-    private func locations(for search: LocationSearch, in scope: NginxScope) -> (steps: [RoutingStep], isOver: Bool)? {
+    private func matchingLocationSteps(for search: LocationSearch, in scope: NginxScope) -> (
+        steps: [RoutingStep], isOver: Bool
+    )? {
         var steps: [RoutingStep] = []
         let literalPrefix = search.literalPrefix
-        for next in NginxLocation.ordered(scope.enclosingBlocks.last ?? []) {
-            let matchesAll = (next.isPrefix || !search.dependsOnRequest) && next.accepts(String(literalPrefix))
+        for next in NginxLocation.sortedByPrecedence(scope.enclosingBlocks.last ?? []) {
+            let matchesAll = (next.isPrefix || !search.dependsOnRequest) && next.matchesPath(String(literalPrefix))
             let mayMatchSome =
-                next.kind == .regex ? literalPrefix.mayMatch(next.text) : next.text.hasPrefix(literalPrefix)
+                next.kind == .regex
+                ? literalPrefix.mayMatch(next.pathPattern) : next.pathPattern.hasPrefix(literalPrefix)
             guard matchesAll || search.dependsOnRequest && mayMatchSome else { continue }
             let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
             if matchesAll { return own.map { (steps + $0, true) } }
-            func unserved() -> [RoutingStep] {
+            func fallBackTo501() -> [RoutingStep] {
                 let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"
                 let comment = remarks.add(.returns501, search.directive.text, at: search.directive.position, advice)
                 return [.route(.constant(true), .notImplemented(comment))]
             }
-            steps.append(.group(condition(of: next, for: search), own ?? unserved()))
+            steps.append(.group(condition(of: next, for: search), own ?? fallBackTo501()))
         }
         return (steps, false)
     }
@@ -119,7 +132,7 @@ extension NginxImporter {
     /// A condition that the rewritten path, computed by a generated map, matches the location.
     private func condition(of location: NginxLocation, for search: LocationSearch) -> ConditionExpression {
         guard case .condition(let condition) = location.condition else { return location.condition }
-        let target = String(search.target.prefix { $0 != "?" })
+        let target = String(search.rewrittenPathTemplate.prefix { $0 != "?" })
         let path = generatedMaps.registerMap(
             of: "${path}",
             matching: "^(?:\(search.rewrite.pathRegex))$",
@@ -131,13 +144,13 @@ extension NginxImporter {
 
     /// A location's steps for rewritten requests, or nil if they cannot be translated.
     private func steps(of next: NginxLocation, for search: LocationSearch, in scope: NginxScope) -> [RoutingStep]? {
-        guard let inner = locations(for: search, in: scope) else { return nil }
+        guard let inner = matchingLocationSteps(for: search, in: scope) else { return nil }
         if inner.isOver { return inner.steps }
         let serving = next.directive.block ?? []
         // Assume that the rewrite does not match again in its own location.
-        if next.directive != search.origin?.directive {
+        if next.directive != search.rewritingLocation?.directive {
             // A second rewrite cannot be expressed in terms of the original path.
-            if serving.contains(where: { $0.name == "rewrite" && search.literalPrefix.mayMatch($0.argument) }) {
+            if serving.contains(where: { $0.name == "rewrite" && search.literalPrefix.mayMatch($0.firstArgument) }) {
                 return nil
             }
             if serving.contains(where: { $0.name == "return" }) {
@@ -157,11 +170,11 @@ extension NginxImporter {
         _ step: RoutingStep,
         _ rewrite: SimplifiedRewrite,
         _ target: String,
-        unserved: () -> ImportedRoute
+        fallBackTo501: () -> ImportedRoute
     ) -> RoutingStep {
         switch step {
         case .group(let when, let inner):
-            return .group(when, inner.map { rewriting($0, rewrite, target, unserved: unserved) })
+            return .group(when, inner.map { rewriting($0, rewrite, target, fallBackTo501: fallBackTo501) })
         case .route(let when, var route):
             guard route.isProxied || route.target["files"] != nil else { return step }
             var target = target
@@ -169,13 +182,13 @@ extension NginxImporter {
             if isElsewhere {
                 // A root with variables is prepended to the path. With `alias`, nginx finds no file after a rewrite.
                 guard let own = route.settings["rewrite.path"]?.text, own.hasSuffix("${path}") else {
-                    return .route(when, unserved())
+                    return .route(when, fallBackTo501())
                 }
                 target = own.dropLast("${path}".count) + target
             }
             if let prefix = rewrite.newPrefix, !isElsewhere {
                 (route.settings["rewrite.path"], route.settings["rewrite.path_prefix"]) = (nil, .text(prefix))
-                route.captures.prefix = rewrite.replacedPrefix
+                route.captures.replacedPrefix = rewrite.replacedPrefix
             } else {
                 route.settings["rewrite.path_prefix"] = nil
                 let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)

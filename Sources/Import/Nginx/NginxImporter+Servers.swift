@@ -36,7 +36,7 @@ extension NginxImporter {
             }
         }
         for address in addresses {
-            if let entries = entries[address] { site.listeners.append(listener(at: address, entries, scope)) }
+            if let entries = entries[address] { importedConfig.listeners.append(listener(at: address, entries, scope)) }
         }
     }
 
@@ -44,7 +44,7 @@ extension NginxImporter {
         let block = server.block ?? []
         let listens = block.filter { $0.name == "listen" }.map { directive in
             var listen = NginxListen(directive)
-            if block.contains(where: { $0.name == "ssl" && $0.argument == "on" }) { listen.isSecure = true }
+            if block.contains(where: { $0.name == "ssl" && $0.firstArgument == "on" }) { listen.usesTLS = true }
             return listen
         }
         return listens.isEmpty ? [NginxListen()] : listens
@@ -53,15 +53,15 @@ extension NginxImporter {
     private func listener(at address: String, _ entries: [ServerBinding], _ scope: NginxScope)
         -> ImportedConfig.Listener
     {
-        let main = entries.firstIndex { $0.listen.isDefault } ?? 0
+        let main = entries.firstIndex { $0.listen.isDefaultServer } ?? 0
         let entries =
-            entries.contains(where: \.listen.isSecure)
+            entries.contains(where: \.listen.usesTLS)
             ? withClientCertificateChecks(entries, main: main, scope) : entries
         let listen = entries[main].listen
-        let name = NameSanitizer.uniqueName(listen.name, taken: site.listeners.map(\.name))
+        let name = NameSanitizer.uniqueName(listen.listenerName, taken: importedConfig.listeners.map(\.name))
         var listener = ImportedConfig.Listener(name: name, address: address)
         listener.acceptsIPv4 = entries.contains(where: \.listen.acceptsIPv4)
-        let isSecure = entries.contains(where: \.listen.isSecure)
+        let isSecure = entries.contains(where: \.listen.usesTLS)
         if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
         let inner = scope.entering(entries[main].server.block ?? [])
         listener.settings.addMissingEntries(from: mappedSettings(of: .listener, in: inner))
@@ -70,7 +70,7 @@ extension NginxImporter {
             in: inner,
             usesProxyProtocol: entries.contains(where: \.listen.usesProxyProtocol)
         )
-        if isSecure { listener.settings["tls"] = .mapping(tls([entries[main]] + entries, scope)) }
+        if isSecure { listener.settings["tls"] = .mapping(listenerTLSSettings([entries[main]] + entries, scope)) }
         let directives = entries.flatMap { $0.server.descendants } + scope.enclosingBlocks.joined()
         if let port = listen.port, ![80, 443].contains(port),
             directives.contains(where: { $0.arguments == ["Host", "$host"] })
@@ -103,7 +103,7 @@ extension NginxImporter {
             let advice =
                 "X-Accel-Redirect is not supported and returns 501; make the backend send the file"
             remarks.add(.returns501, location.text, at: mark.position, advice)
-            site.hasInternalRedirects = true
+            importedConfig.hasInternalRedirects = true
         }
     }
 
@@ -142,14 +142,16 @@ extension NginxImporter {
         usesProxyProtocol: Bool
     ) {
         let networks = scope.allDirectives("set_real_ip_from").map { directive in
-            Setting.text(directive.argument == "unix:" ? "unix" : CIDRNotation.normalized(directive.argument))
+            Setting.text(directive.firstArgument == "unix:" ? "unix" : CIDRNotation.normalized(directive.firstArgument))
         }
-        let headerName = scope.lastDirective("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
+        let headerName = scope.lastDirective("real_ip_header")?.firstArgument.lowercased() ?? "x-real-ip"
         if usesProxyProtocol {
             let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
             listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
             if networks.isEmpty {
-                listener.comments.append("accept_proxy: list the proxies that may send a PROXY header; nginx accepted any.")
+                listener.comments.append(
+                    "accept_proxy: list the proxies that may send a PROXY header; nginx accepted any."
+                )
             }
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
@@ -169,25 +171,30 @@ extension NginxImporter {
         var ca: String
         var crl: String?
         var depth: String
-        var isRequired: Bool { directive.argument == "on" }
+        var isRequired: Bool { directive.firstArgument == "on" }
     }
 
-    private func verification(of entry: ServerBinding, _ scope: NginxScope) -> ClientVerification? {
+    private func clientVerification(of entry: ServerBinding, _ scope: NginxScope) -> ClientVerification? {
         let inner = scope.entering(entry.server.block ?? [])
-        guard let directive = inner.lastDirective("ssl_verify_client"), directive.argument != "off",
+        guard let directive = inner.lastDirective("ssl_verify_client"), directive.firstArgument != "off",
             let authority = inner.lastDirective("ssl_client_certificate")
                 ?? inner.lastDirective("ssl_trusted_certificate")
         else { return nil }
-        let crl = inner.lastDirective("ssl_crl").map { resolvePath($0.argument) }
-        let depth = inner.lastDirective("ssl_verify_depth")?.argument ?? "1"
-        return ClientVerification(directive: directive, ca: resolvePath(authority.argument), crl: crl, depth: depth)
+        let crl = inner.lastDirective("ssl_crl").map { resolvePath($0.firstArgument) }
+        let depth = inner.lastDirective("ssl_verify_depth")?.firstArgument ?? "1"
+        return ClientVerification(
+            directive: directive,
+            ca: resolvePath(authority.firstArgument),
+            crl: crl,
+            depth: depth
+        )
     }
 
     /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.
     private func withClientCertificateChecks(_ entries: [ServerBinding], main: Int, _ scope: NginxScope)
         -> [ServerBinding]
     {
-        let all = entries.map { verification(of: $0, scope) }
+        let all = entries.map { clientVerification(of: $0, scope) }
         guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
         return zip(entries, all).map { entry, own in
             guard let own else { return entry }
@@ -203,10 +210,10 @@ extension NginxImporter {
         }
     }
 
-    private func tls(_ entries: [ServerBinding], _ scope: NginxScope) -> Settings {
+    private func listenerTLSSettings(_ entries: [ServerBinding], _ scope: NginxScope) -> Settings {
         var tls = Settings()
         var certificates: [Setting] = []
-        let clients = entries.map { verification(of: $0, scope) }
+        let clients = entries.map { clientVerification(of: $0, scope) }
         for entry in entries {
             for pair in self.certificates(in: scope.entering(entry.server.block ?? []))
             where !certificates.contains(pair) {
@@ -217,7 +224,7 @@ extension NginxImporter {
         let protocols = scope.entering(entries[0].server.block ?? []).lastDirective("ssl_protocols")?.arguments
         if protocols == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
         let rejects = entries.contains { entry in
-            entry.server.block?.contains { $0.name == "ssl_reject_handshake" && $0.argument == "on" } ?? false
+            entry.server.block?.contains { $0.name == "ssl_reject_handshake" && $0.firstArgument == "on" } ?? false
         }
         if rejects { tls["strict_sni"] = "true" }
         if let client = clients.lazy.compactMap({ $0 }).first {
@@ -236,8 +243,8 @@ extension NginxImporter {
     func certificates(in scope: NginxScope) -> [Setting] {
         let keys = scope.allDirectives("ssl_certificate_key")
         return scope.allDirectives("ssl_certificate").enumerated().map { index, certificate in
-            let key = keys.indices.contains(index) ? keys[index].argument : certificate.argument
-            return ["certificate": .text(resolvePath(certificate.argument)), "key": .text(resolvePath(key))]
+            let key = keys.indices.contains(index) ? keys[index].firstArgument : certificate.firstArgument
+            return ["certificate": .text(resolvePath(certificate.firstArgument)), "key": .text(resolvePath(key))]
         }
     }
 

@@ -6,23 +6,23 @@ extension NginxImporter {
     /// The settings of a proxy route.
     ///
     /// `pool`: The target pool, or nil if there are several.
-    func settings(in scope: NginxScope, target: NginxTarget, pool: String?) -> Settings {
+    func proxyRouteSettings(in scope: NginxScope, target: NginxTarget, pool: String?) -> Settings {
         var settings = mappedSettings(of: .route, in: scope)
-        site.addDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
+        importedConfig.addDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
         if let wait = scope.lastDirective("proxy_read_timeout") ?? scope.lastDirective("grpc_read_timeout") {
             let time = ValueConversion.seconds.convert(wait.arguments)
             settings["timeouts.idle"] = time
-            let headers = scope.allDirectives("proxy_set_header").map { $0.argument.lowercased() }
+            let headers = scope.allDirectives("proxy_set_header").map { $0.firstArgument.lowercased() }
             if headers.contains("upgrade") { settings["timeouts.tunnel"] = time }
         }
         readRequestHeaders(&settings, in: scope, target: target)
         settings.addMissingEntries(from: responseHeaders(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
-        let mayRetry = site.pools.first { $0.name == pool }.map(mayHaveMultipleBackends) ?? true
-        settings["retries"] = retries(in: scope, within: mayRetry ? settings["timeouts.response"] : nil)
+        let mayRetry = importedConfig.pools.first { $0.name == pool }.map(mayHaveMultipleBackends) ?? true
+        settings["retries"] = retrySetting(in: scope, within: mayRetry ? settings["timeouts.response"] : nil)
         if let limit = rateLimit(in: scope) { settings["rate_limit"] = limit }
         settings["client_limit"] = clientLimit(in: scope)
-        settings["mirror"] = mirror(in: scope)
+        settings["mirror"] = mirrorSetting(in: scope)
         return settings
     }
 
@@ -41,7 +41,7 @@ extension NginxImporter {
                 continue
             }
             guard let value = conversion.convert(last.arguments) else {
-                if last.argument != "0" {
+                if last.firstArgument != "0" {
                     remarks.add(.notImported, last.text, at: last.position, "unsupported value")
                 }
                 continue
@@ -56,7 +56,7 @@ extension NginxImporter {
     /// The retry policy.
     ///
     /// `time` is the response timeout, or nil if there is no other backend to try.
-    private func retries(in scope: NginxScope, within time: Setting?) -> Setting? {
+    private func retrySetting(in scope: NginxScope, within time: Setting?) -> Setting? {
         let directive = scope.lastDirective("proxy_next_upstream") ?? scope.lastDirective("grpc_next_upstream")
         let reasons = directive?.arguments ?? ["error", "timeout"]
         if reasons.first == "off" { return "off" }
@@ -69,8 +69,8 @@ extension NginxImporter {
             settings["attempts"] = tries
             let limit =
                 scope.lastDirective("proxy_next_upstream_tries") ?? scope.lastDirective("grpc_next_upstream_tries")
-            if let limit, Int(limit.argument) ?? 0 > ValueConversion.maxAttempts {
-                remarks.add(.changed, limit.text, at: limit.position, ValueConversion.attemptAdvice)
+            if let limit, Int(limit.firstArgument) ?? 0 > ValueConversion.maxAttempts {
+                remarks.add(.changed, limit.text, at: limit.position, ValueConversion.maxAttemptsAdvice)
             }
         }
         // nginx treats a timeout as a failure and tries the next backend.
@@ -86,13 +86,13 @@ extension NginxImporter {
     }
 
     /// Translates `mirror`, using the pool that its location proxies to.
-    private func mirror(in scope: NginxScope) -> Setting? {
-        guard let mirror = scope.lastDirective("mirror"), mirror.argument != "off" else { return nil }
+    private func mirrorSetting(in scope: NginxScope) -> Setting? {
+        guard let mirror = scope.lastDirective("mirror"), mirror.firstArgument != "off" else { return nil }
         let location = scope.enclosingBlocks.joined().last {
-            $0.name == "location" && $0.arguments.last == mirror.argument
+            $0.name == "location" && $0.arguments.last == mirror.firstArgument
         }
         guard let pass = location?.block?.last(where: { $0.name == "proxy_pass" }),
-            let target = NginxTarget(pass.argument, isGRPC: false), let pool = pool(for: target, in: scope)
+            let target = NginxTarget(pass.firstArgument, isGRPC: false), let pool = pool(for: target, in: scope)
         else {
             remarks.add(.notImported, mirror.text, at: mirror.position, "set mirror: {pool: NAME} for the route")
             return nil
@@ -125,13 +125,13 @@ extension NginxImporter {
         settings["requests"] = .text("\(requests)")
         if rate.hasSuffix("m") { settings["per"] = "1m" }
         settings["burst"] = .text("\((value("burst", of: limit).flatMap(Int.init) ?? 0) + 1)")
-        switch NginxVariable.subject(String(definition.argument.filter { !"${}".contains($0) })) {
+        switch NginxVariable.subject(String(definition.firstArgument.filter { !"${}".contains($0) })) {
         case .client: settings["key"] = "client_ip"
         case .path: settings["key"] = "path"
         case .header(let name): settings["key.header"] = .text(name)
         case .cookie(let name): settings["key.cookie"] = .text(name)
         default:
-            let key = NginxTemplate(scope: scope).key(definition.argument)
+            let key = NginxTemplate(scope: scope).hashKeyTemplate(definition.firstArgument)
             if key == nil {
                 remarks.add(
                     .changed,
@@ -149,7 +149,7 @@ extension NginxImporter {
     ///
     /// The default in nginx is 503.
     func reportLimitStatus(_ name: String, of limit: NginxDirective, in scope: NginxScope) {
-        let status = scope.lastDirective(name)?.argument ?? "503"
+        let status = scope.lastDirective(name)?.firstArgument ?? "503"
         guard status != "429" else { return }
         remarks.add(.changed, limit.text, at: limit.position, "requests over the limit get 429, not \(status)")
     }

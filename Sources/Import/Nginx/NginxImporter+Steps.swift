@@ -9,28 +9,30 @@ extension NginxImporter {
         var scope = outer.entering(block)
         for name in block.filter({ $0.name == "server_name" }).flatMap(\.arguments) where name.hasPrefix("~") {
             scope.defineVariables(groupsOf: "(?i)" + name.dropFirst(), in: "${host}")
-            if name.contains("(") { scope.groups = .text("${host}", "(?i)" + name.dropFirst()) }
+            if name.contains("(") { scope.captureGroups = .text("${host}", "(?i)" + name.dropFirst()) }
         }
-        let comments = reportDirectives(block)
+        let comments = reportUnsupportedDirectives(block)
         var steps = rewritePhase(block, in: &scope, location: nil)
         if !steps.isOver {
             // Locations that only serve error pages get no route, unless they are internal.
             let pages = Set(scope.allDirectives("error_page").compactMap(\.arguments.last))
-            let locations = NginxLocation.ordered(block).filter {
-                $0.kind != .exact || !pages.contains($0.text) || $0.isProxied || $0.isInternal
+            let locations = NginxLocation.sortedByPrecedence(block).filter {
+                $0.kind != .exact || !pages.contains($0.pathPattern) || $0.isProxied || $0.isInternal
             }
             steps.steps += trailingSlashRedirects(locations, in: scope)
             // A route for /path/ also matches /path, which nginx sends to the location /path.
             for location in locations where location.isPrefix {
-                guard locations.contains(where: { $0.isPrefix && $0.text == location.text + "/" }) else { continue }
-                let path = ConditionExpression.condition(.path, [.exact(location.text)])
+                guard locations.contains(where: { $0.isPrefix && $0.pathPattern == location.pathPattern + "/" }) else {
+                    continue
+                }
+                let path = ConditionExpression.condition(.path, [.exact(location.pathPattern)])
                 steps.steps.append(.group(path, self.steps(of: location, in: scope)))
             }
             for location in locations { steps.steps += self.steps(withoutSlashOf: location, in: scope) }
             for location in locations {
                 steps.steps.append(.group(location.condition, self.steps(of: location, in: scope)))
             }
-            if !locations.contains(where: { $0.isPrefix && $0.text == "/" }) {
+            if !locations.contains(where: { $0.isPrefix && $0.pathPattern == "/" }) {
                 let hasFiles = ["root", "index", "try_files"].contains {
                     outer.entering(block).lastDirective($0) != nil
                 }
@@ -45,15 +47,15 @@ extension NginxImporter {
     private func steps(of location: NginxLocation, in outer: NginxScope) -> [RoutingStep] {
         let block = location.directive.block ?? []
         var scope = outer.entering(block)
-        scope.groups = nil
+        scope.captureGroups = nil
         if location.kind == .regex {
-            let pattern = Pattern(kind: .regexSearch, text: location.text, ignoresCase: location.ignoresCase)
-            scope.groups = .path(pattern.regex)
-            scope.defineVariables(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.text, in: "${path}")
+            let pattern = Pattern(kind: .regexSearch, text: location.pathPattern, ignoresCase: location.ignoresCase)
+            scope.captureGroups = .path(pattern.regex)
+            scope.defineVariables(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.pathPattern, in: "${path}")
         }
-        let comments = reportDirectives(block)
-        var steps = trailingSlashRedirects(NginxLocation.ordered(block), in: scope)
-        for inner in NginxLocation.ordered(block) {
+        let comments = reportUnsupportedDirectives(block)
+        var steps = trailingSlashRedirects(NginxLocation.sortedByPrecedence(block), in: scope)
+        for inner in NginxLocation.sortedByPrecedence(block) {
             steps.append(.group(inner.condition, self.steps(of: inner, in: scope)))
         }
         if location.isInternal {
@@ -69,16 +71,18 @@ extension NginxImporter {
     ///
     /// In nginx, the location /path/ does not match /path.
     private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [RoutingStep] {
-        let path = MatchBuilder.withoutTrailingSlash(location.text)
-        guard location.isPrefix, path != location.text, location.servesFiles, !location.isInternal,
+        let path = MatchBuilder.withoutTrailingSlash(location.pathPattern)
+        guard location.isPrefix, path != location.pathPattern, location.servesFiles, !location.isInternal,
             let own = NginxDocumentRoot(scope.entering(location.directive.block ?? []), path: self.resolvePath)
         else { return [] }
         let condition = ConditionExpression.condition(.path, [.exact(path)])
         guard let other = scope.location(for: path) else {
-            return own.prefix == nil ? [] : [.group(condition, [notFoundStep(in: scope)])]
+            return own.aliasedPrefix == nil ? [] : [.group(condition, [notFoundStep(in: scope)])]
         }
         let others = NginxDocumentRoot(scope.entering(other.directive.block ?? []), path: self.resolvePath)
-        if other.kind == .exact || own.prefix == nil && other.servesFiles && others?.path == own.path { return [] }
+        if other.kind == .exact || own.aliasedPrefix == nil && other.servesFiles && others?.path == own.path {
+            return []
+        }
         return [.group(condition, steps(of: other, in: scope))]
     }
 
@@ -92,12 +96,12 @@ extension NginxImporter {
 
     /// Redirects /path to /path/ if that location proxies, as nginx does.
     private func trailingSlashRedirects(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingStep] {
-        let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.text))
+        let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.pathPattern))
         // The redirect gets the response headers of the target location.
         var groups: [(fields: Settings, paths: [String])] = []
         for location in locations where location.isPrefix && location.isProxied {
-            let path = String(location.text.dropLast())
-            guard !path.isEmpty, location.text.hasSuffix("/"), !exact.contains(path) else { continue }
+            let path = String(location.pathPattern.dropLast())
+            guard !path.isEmpty, location.pathPattern.hasSuffix("/"), !exact.contains(path) else { continue }
             let fields = responseHeaders(in: scope.entering(location.directive.block ?? []), status: 301)
             if let index = groups.firstIndex(where: { $0.fields == fields }) {
                 groups[index].paths.append(path)
@@ -194,7 +198,7 @@ extension NginxImporter {
             return .notImplemented(remarks.add(.returns501, directive.text, at: directive.position, advice))
         }
         route.settings = responseHeaders(in: scope, status: status ?? 302)
-        if case .path(let expression)? = scope.groups { route.captures.captureRegex = expression }
+        if case .path(let expression)? = scope.captureGroups { route.captures.captureRegex = expression }
         if route.deniesRequests, route.target["respond.body"] == nil {
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
         }
@@ -208,10 +212,10 @@ extension NginxImporter {
     }
 
     private func contentType(in scope: NginxScope, _ location: NginxLocation?) -> Setting? {
-        let own = scope.allDirectives("add_header").last { $0.argument.lowercased() == "content-type" }
+        let own = scope.allDirectives("add_header").last { $0.firstArgument.lowercased() == "content-type" }
         let type =
             own?.arguments.dropFirst().first ?? location.flatMap { mediaType(of: $0, in: scope) }
-            ?? scope.lastDirective("default_type")?.argument
+            ?? scope.lastDirective("default_type")?.firstArgument
         return .text(type ?? "text/plain")
     }
 }

@@ -5,13 +5,13 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports the servers of an nginx `stream` block as TCP and UDP listeners.
     func readStreams(_ block: [NginxDirective]) {
-        site.comments += reportDirectives(block)
+        importedConfig.comments += reportUnsupportedDirectives(block)
         var scope = NginxScope(enclosingBlocks: [block], generatedMaps: generatedMaps)
         scope.defineVariables(block)
         let upstreams = poolNamesByUpstream
         for upstream in block where upstream.name == "upstream" { readUpstream(upstream, scope) }
         for server in block where server.name == "server" {
-            let comments = reportDirectives(server.block ?? [])
+            let comments = reportUnsupportedDirectives(server.block ?? [])
             let inner = scope.entering(server.block ?? [])
             for listen in Self.listenDirectives(server) { readStream(listen, in: inner, comments) }
         }
@@ -22,7 +22,7 @@ extension NginxImporter {
         let kind = listen.isUDP ? ImportedConfig.Kind.udp : .tcp
         let name = listen.port.map { "\(kind.rawValue)-\($0)" } ?? "unix"
         var listener = ImportedConfig.Listener(
-            name: NameSanitizer.uniqueName(name, taken: site.listeners.map(\.name)),
+            name: NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name)),
             kind: kind,
             address: listen.address,
             comments: comments
@@ -32,13 +32,13 @@ extension NginxImporter {
             ValueConversion.seconds.convert($0.arguments)
         }
         if kind == .udp, let responses = scope.lastDirective("proxy_responses") {
-            listener.settings["sessions.responses"] = .text(responses.argument)
+            listener.settings["sessions.responses"] = .text(responses.firstArgument)
         }
         listener.settings["client_limit"] = clientLimit(in: scope, of: kind == .udp ? "sessions" : "connections")
-        if listen.isSecure { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
+        if listen.usesTLS { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
         if listen.usesProxyProtocol {
             let networks = scope.allDirectives("set_real_ip_from").map {
-                Setting.text(CIDRNotation.normalized($0.argument))
+                Setting.text(CIDRNotation.normalized($0.firstArgument))
             }
             listener.settings["accept_proxy"] = .list(
                 networks.isEmpty ? ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] : networks
@@ -46,9 +46,9 @@ extension NginxImporter {
         }
         var steps = denySteps(in: scope)
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
-            steps += scope.possibleValues(directive.argument).map { possible in
+            steps += scope.possibleValues(directive.firstArgument).map { possible in
                 var target = NginxTarget("tcp://" + possible.text, isGRPC: false)
-                target?.isSecure = scope.isOn("proxy_ssl")
+                target?.usesTLS = scope.isOn("proxy_ssl")
                 guard let target, let pool = pool(for: target, in: scope) else {
                     remarks.add(
                         .notImported,
@@ -60,16 +60,16 @@ extension NginxImporter {
                 }
                 // These settings apply only to HTTP.
                 for key in ["request_buffering", "abort_on_close"] {
-                    site.pools[site.findOrAddPool(named: pool)].settings[key] = nil
+                    importedConfig.pools[importedConfig.findOrAddPool(named: pool)].settings[key] = nil
                 }
                 if scope.isOn("proxy_protocol"), kind == .tcp {
-                    site.pools[site.findOrAddPool(named: pool)].settings["send_proxy"] = "v1"
+                    importedConfig.pools[importedConfig.findOrAddPool(named: pool)].settings["send_proxy"] = "v1"
                 }
                 return .route(possible.when, .pool(pool))
             }
         }
-        let info = ConditionExpression.ListenerInfo(isSecure: listen.isSecure, port: listen.port)
-        listener.routes = RouteAssembler(listenerInfo: info, kind: kind, remarks: remarks).routes(of: steps)
-        site.listeners.append(listener)
+        let info = ConditionExpression.ListenerInfo(isSecure: listen.usesTLS, port: listen.port)
+        listener.routes = RouteAssembler(listenerInfo: info, listenerProtocol: kind, remarks: remarks).routes(of: steps)
+        importedConfig.listeners.append(listener)
     }
 }

@@ -11,7 +11,7 @@ extension NginxImporter {
             for ending in entry.arguments { byEnding[[ending]] = .text(entry.name) }
         }
         let standard = "application/octet-stream"
-        let otherwise = scope.lastDirective("default_type")?.argument
+        let otherwise = scope.lastDirective("default_type")?.firstArgument
         // A `types` block replaces the standard types, unless mime.types is also included.
         guard !tables.isEmpty, tables.allSatisfy({ $0.block != nil }) else {
             guard let otherwise, otherwise != standard else { return (byEnding, []) }
@@ -24,34 +24,35 @@ extension NginxImporter {
         }
         if !known.isEmpty {
             let expression = Pattern.regex(of: known.map { .exact($0) })
-            rule["match.headers.content-type.regex"] = .text(Pattern.negated(of: expression))
+            rule["match.headers.content-type.regex"] = .text(Pattern.negatedRegex(of: expression))
         }
         rule["headers.set.content-type"] = .text(otherwise ?? "text/plain")
         return (byEnding, [.mapping(rule)])
     }
 
     /// The text types in nginx's mime.types.
-    private static let textTypes = [
+    private static let standardTextMIMETypes = [
         "html": "text/html", "htm": "text/html", "txt": "text/plain", "css": "text/css", "xml": "text/xml",
         "json": "application/json", "js": "application/javascript", "svg": "image/svg+xml",
     ]
 
     /// The content type implied by the extension of an exact location's path, if any.
     func mediaType(of location: NginxLocation, in scope: NginxScope) -> String? {
-        guard location.kind == .exact, let dot = location.text.lastIndex(of: "."), !location.text[dot...].contains("/")
+        guard location.kind == .exact, let dot = location.pathPattern.lastIndex(of: "."),
+            !location.pathPattern[dot...].contains("/")
         else { return nil }
-        let ending = location.text[dot...].dropFirst().lowercased()
+        let ending = location.pathPattern[dot...].dropFirst().lowercased()
         if let type = mediaTypes(in: scope).byEnding[[ending]]?.text { return type }
         let hasUsual = scope.allDirectives("types").contains { $0.block == nil }
-        return hasUsual || ending == "html" ? Self.textTypes[ending] : nil
+        return hasUsual || ending == "html" ? Self.standardTextMIMETypes[ending] : nil
     }
 
     /// Translates `expires` with a content type map into one rule per type.
     ///
     /// Returns nil for other variables.
-    func expiryByType(_ expires: NginxDirective, in scope: NginxScope) -> [Setting]? {
-        let map = scope.enclosingBlocks.joined().last { $0.name == "map" && $0.arguments.last == expires.argument }
-        guard let map, map.argument == "$sent_http_content_type" else { return nil }
+    func expiresRulesByContentType(_ expires: NginxDirective, in scope: NginxScope) -> [Setting]? {
+        let map = scope.enclosingBlocks.joined().last { $0.name == "map" && $0.arguments.last == expires.firstArgument }
+        guard let map, map.firstArgument == "$sent_http_content_type" else { return nil }
         let entries = (map.block ?? []).filter { !["hostnames", "volatile"].contains($0.name) }
         let patterns = entries.filter { $0.name != "default" }.map { entry in
             let name = entry.name
@@ -67,16 +68,16 @@ extension NginxImporter {
         }
         var rules: [Setting] = []
         func add(_ expression: String, _ entry: NginxDirective) -> Bool {
-            if entry.argument == "off" { return true }
-            let time = NginxDirective(name: "expires", arguments: [entry.argument], position: entry.position)
-            guard let value = Self.expiry(time) else { return false }
+            if entry.firstArgument == "off" { return true }
+            let time = NginxDirective(name: "expires", arguments: [entry.firstArgument], position: entry.position)
+            guard let value = Self.expiresSetting(time) else { return false }
             rules.append(["match": ["headers": ["content-type": ["regex": .text(expression)]]], "expires": value])
             return true
         }
         // In Apus the last matching rule wins. In a map the first match wins, with exact keys first.
         if let otherwise = entries.last(where: { $0.name == "default" }) {
             let others = Pattern.regex(of: patterns.map(\.pattern))
-            guard add(patterns.isEmpty ? ".*" : Pattern.negated(of: others), otherwise) else { return nil }
+            guard add(patterns.isEmpty ? ".*" : Pattern.negatedRegex(of: others), otherwise) else { return nil }
         }
         let ordered = patterns.filter { $0.pattern.kind == .exact } + patterns.filter { $0.pattern.kind != .exact }
         for entry in ordered.reversed() {

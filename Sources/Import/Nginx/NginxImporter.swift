@@ -5,7 +5,7 @@ final class NginxImporter {
     let environment: any ConfigurationEnvironment
     let remarks: RemarkCollector
     /// The configuration imported so far.
-    var site = ImportedConfig()
+    var importedConfig = ImportedConfig()
     /// Pool names by upstream name.
     var poolNamesByUpstream: [String: String] = [:]
     /// Maps generated for templates and conditions.
@@ -15,11 +15,11 @@ final class NginxImporter {
     /// Identifies the files given on the command line, so that an `include` does not import them again.
     private var inputFiles: Set<String> = []
     /// The depth of the internal redirects that are being followed.
-    var redirectDepth = 0
+    var internalRedirectDepth = 0
     /// The longest chain of internal redirects to follow before assuming a loop.
     ///
     /// The limit in nginx is ten.
-    static let maxRedirectDepth = 4
+    static let maxInternalRedirectDepth = 4
     /// The number of files included so far.
     private var includedFileCount = 0
     /// The base directory for relative paths.
@@ -34,29 +34,33 @@ final class NginxImporter {
         var main: [NginxDirective] = []
         directory = Self.directory(of: files.first?.name ?? "")
         for file in files { inputFiles.insert(environment.identity(of: file.name)) }
-        for file in files { main += try expandingIncludes(try NginxParser.directives(of: file.text, file: file.name)) }
+        for file in files {
+            main += try expandingIncludes(try NginxParser.parseDirectives(of: file.text, file: file.name))
+        }
         let outside: Set = ["http", "events", "stream", "mail"]
         let http =
             main.filter { $0.name == "http" }.flatMap { $0.block ?? [] }
             + Self.wrappedInServer(main.filter { !outside.contains($0.name) })
-        site.comments += reportDirectives(http)
-        for event in main where event.name == "events" { site.comments += reportDirectives(event.block ?? []) }
+        importedConfig.comments += reportUnsupportedDirectives(http)
+        for event in main where event.name == "events" {
+            importedConfig.comments += reportUnsupportedDirectives(event.block ?? [])
+        }
         var scope = NginxScope(enclosingBlocks: [http], generatedMaps: generatedMaps)
         scope.defineVariables(http)
         readGlobalSettings(scope)
         for directive in http where directive.name == "upstream" { readUpstream(directive, scope) }
         readServers(http.filter { $0.name == "server" }, scope)
-        let maps = scope.mapsByVariable.map { (NginxMaps.name(of: $0.key), $0.value) }
-        site.add(maps: generatedMaps.mapsByName.merging(maps) { first, _ in first })
+        let maps = scope.mapsByVariable.map { (NginxMaps.mapName(of: $0.key), $0.value) }
+        importedConfig.add(maps: generatedMaps.mapsByName.merging(maps) { first, _ in first })
         for stream in main where stream.name == "stream" { readStreams(stream.block ?? []) }
         readResolver(main)
-        noteDifferences(http)
+        addDifferencesComment(http)
         for mail in main where mail.name == "mail" {
-            site.comments.append(
+            importedConfig.comments.append(
                 remarks.add(.notImported, "mail", at: mail.position, "add a listener with protocol: tcp for each port")
             )
         }
-        return site
+        return importedConfig
     }
 
     /// Wraps server-level directives, such as those of an included snippet, in a `server` block.
@@ -95,7 +99,7 @@ final class NginxImporter {
     ]
 
     private func readInclude(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
-        let name = include.argument.split(separator: "/").last.map(String.init) ?? ""
+        let name = include.firstArgument.split(separator: "/").last.map(String.init) ?? ""
         if Self.ignoredIncludes.contains(name) {
             remarks.add(.unneeded, include.text, at: include.position, "backends set their own content types")
             // Keep a `types` marker without a block, so that adjacent `types` blocks extend the standard types.
@@ -103,7 +107,7 @@ final class NginxImporter {
         }
         var directives: [NginxDirective] = []
         var isFound = false
-        for path in includePaths(of: include.argument) {
+        for path in includePaths(of: include.firstArgument) {
             guard let bytes = try? environment.bytes(of: path) else { continue }
             isFound = true
             let identity = environment.identity(of: path)
@@ -123,10 +127,10 @@ final class NginxImporter {
             includeStack.append(identity)
             defer { includeStack.removeLast() }
             directives += try expandingIncludes(
-                try NginxParser.directives(of: YAMLDocument.text(of: bytes), file: path)
+                try NginxParser.parseDirectives(of: YAMLDocument.lenientlyDecodedText(of: bytes), file: path)
             )
         }
-        if !isFound, !include.argument.contains("*") {
+        if !isFound, !include.firstArgument.contains("*") {
             remarks.add(
                 .notImported,
                 include.text,
@@ -156,15 +160,15 @@ final class NginxImporter {
     // MARK: Unsupported directives
 
     /// Adds a comment that lists the general differences from nginx.
-    private func noteDifferences(_ http: [NginxDirective]) {
-        let routes = site.listeners.filter { $0.kind == .http }.flatMap(\.routes)
+    private func addDifferencesComment(_ http: [NginxDirective]) {
+        let routes = importedConfig.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
         if routes.contains(where: \.isProxied) { all.append("headers with underscores are forwarded") }
         if routes.contains(where: { $0.target["respond.headers.content-type"] != nil }) {
             all.append("return sends the same Content-Type regardless of the path's extension")
         }
         if http.flatMap({ [$0] + $0.descendants }).contains(where: {
-            $0.name == "expires" && $0.argument.hasPrefix("-")
+            $0.name == "expires" && $0.firstArgument.hasPrefix("-")
         }) {
             all.append("a negative expires gives a date in 1970")
         }
@@ -190,11 +194,11 @@ final class NginxImporter {
             all.append("a POST to an existing file goes to the fallback instead of getting 405")
         }
         let locations = http.flatMap(\.descendants).filter { $0.name == "location" }.map { NginxLocation($0) }
-        if let prefix = locations.first(where: { $0.isPrefix && !$0.text.hasSuffix("/") })?.text {
+        if let prefix = locations.first(where: { $0.isPrefix && !$0.pathPattern.hasSuffix("/") })?.pathPattern {
             all.append("path_prefix: \(prefix) does not match \(prefix)x")
         }
-        let directories = locations.filter { $0.isPrefix && $0.text.count > 1 && $0.text.hasSuffix("/") }
-        if let prefix = directories.first(where: { !$0.isProxied && !$0.servesFiles })?.text {
+        let directories = locations.filter { $0.isPrefix && $0.pathPattern.count > 1 && $0.pathPattern.hasSuffix("/") }
+        if let prefix = directories.first(where: { !$0.isProxied && !$0.servesFiles })?.pathPattern {
             all.append("a route for \(prefix) may also match \(prefix.dropLast())")
         }
         if routes.contains(where: { $0.target["respond.headers.location"]?.text?.hasPrefix("/") ?? false }) {
@@ -204,17 +208,20 @@ final class NginxImporter {
             \.arguments.last
         )
         if let page = locations.first(where: {
-            $0.kind == .exact && pages.contains($0.text) && $0.servesFiles && !$0.isInternal
+            $0.kind == .exact && pages.contains($0.pathPattern) && $0.servesFiles && !$0.isInternal
         }) {
-            all.append("the error page \(page.text) has no route of its own")
+            all.append("the error page \(page.pathPattern) has no route of its own")
         }
-        if !all.isEmpty { site.comments.append("Differences from nginx: \(all.joined(separator: "; ")).") }
+        if !all.isEmpty { importedConfig.comments.append("Differences from nginx: \(all.joined(separator: "; ")).") }
     }
 
     /// Reports the block's directives that are not imported exactly, ignoring nested blocks.
     ///
     /// Returns comments for the output.
-    func reportDirectives(_ block: [NginxDirective], in table: (String) -> DirectiveRule? = NginxDirectiveTable.rule)
+    func reportUnsupportedDirectives(
+        _ block: [NginxDirective],
+        in table: (String) -> DirectiveRule? = NginxDirectiveTable.rule
+    )
         -> [String]
     {
         remarks.add(

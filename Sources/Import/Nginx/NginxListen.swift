@@ -4,8 +4,8 @@ struct NginxListen {
     var address: String
     /// The port, or nil for a Unix socket.
     var port: Int?
-    var isSecure = false
-    var isDefault = false
+    var usesTLS = false
+    var isDefaultServer = false
     /// Whether connections begin with a PROXY header.
     var usesProxyProtocol = false
     var isUDP = false
@@ -15,11 +15,11 @@ struct NginxListen {
     /// Parses the address and options of a `listen` directive.
     init(_ directive: NginxDirective) {
         let options = directive.arguments.dropFirst()
-        isSecure = options.contains("ssl")
-        isDefault = options.contains("default_server") || options.contains("default")
+        usesTLS = options.contains("ssl")
+        isDefaultServer = options.contains("default_server") || options.contains("default")
         usesProxyProtocol = options.contains("proxy_protocol")
         isUDP = options.contains("udp")
-        (address, port) = Self.parseAddress(directive.argument)
+        (address, port) = Self.parseAddress(directive.firstArgument)
         acceptsIPv4 = !address.hasPrefix("[") || options.contains("ipv6only=off")
     }
 
@@ -42,9 +42,9 @@ struct NginxListen {
         return ("\(names[host] ?? host):\(written)", Int(number) ?? 8080)
     }
 
-    var name: String {
+    var listenerName: String {
         guard let port else { return "unix" }
-        let kind = isUDP ? "udp" : isSecure ? "https" : "http"
+        let kind = isUDP ? "udp" : usesTLS ? "https" : "http"
         return port == 80 && kind == "http" || port == 443 && kind == "https" ? kind : "\(kind)-\(port)"
     }
 }

@@ -10,13 +10,13 @@ struct NginxLocation {
     var directive: NginxDirective
     var kind: Kind
     /// The exact path, prefix or regex.
-    var text: String
+    var pathPattern: String
     var ignoresCase = false
 
     init(_ directive: NginxDirective) {
         self.directive = directive
-        let modifier = directive.argument
-        text = directive.arguments.last ?? "/"
+        let modifier = directive.firstArgument
+        pathPattern = directive.arguments.last ?? "/"
         switch (directive.arguments.count, modifier) {
         case (2, "="): kind = .exact
         case (2, "^~"): kind = .priorityPrefix
@@ -24,11 +24,12 @@ struct NginxLocation {
         case (2, "~*"): (kind, ignoresCase) = (.regex, true)
         case (1, _) where modifier.hasPrefix("@"): kind = .named
         // The modifier may stand right before the path: location =/x, location ~\.php$.
-        case (1, _) where modifier.hasPrefix("="): (kind, text) = (.exact, String(modifier.dropFirst()))
-        case (1, _) where modifier.hasPrefix("^~"): (kind, text) = (.priorityPrefix, String(modifier.dropFirst(2)))
+        case (1, _) where modifier.hasPrefix("="): (kind, pathPattern) = (.exact, String(modifier.dropFirst()))
+        case (1, _) where modifier.hasPrefix("^~"):
+            (kind, pathPattern) = (.priorityPrefix, String(modifier.dropFirst(2)))
         case (1, _) where modifier.hasPrefix("~*"):
-            (kind, text, ignoresCase) = (.regex, String(modifier.dropFirst(2)), true)
-        case (1, _) where modifier.hasPrefix("~"): (kind, text) = (.regex, String(modifier.dropFirst()))
+            (kind, pathPattern, ignoresCase) = (.regex, String(modifier.dropFirst(2)), true)
+        case (1, _) where modifier.hasPrefix("~"): (kind, pathPattern) = (.regex, String(modifier.dropFirst()))
         default: kind = .prefix
         }
     }
@@ -39,7 +40,7 @@ struct NginxLocation {
     ///
     /// May be empty.
     var literalPrefix: String {
-        let start = isPrefix ? MatchBuilder.withoutTrailingSlash(text) : ""
+        let start = isPrefix ? MatchBuilder.withoutTrailingSlash(pathPattern) : ""
         return start == "/" ? "" : start
     }
 
@@ -66,50 +67,53 @@ struct NginxLocation {
     /// Whether the location can match a path with a trailing slash.
     var mayEndInSlash: Bool {
         switch kind {
-        case .exact: text.hasSuffix("/")
-        case .regex: !text.hasSuffix("$") || ["/$", ".*$", ".+$", ".*)$", ".+)$"].contains(where: text.hasSuffix)
+        case .exact: pathPattern.hasSuffix("/")
+        case .regex:
+            !pathPattern.hasSuffix("$") || ["/$", ".*$", ".+$", ".*)$", ".+)$"].contains(where: pathPattern.hasSuffix)
         case .priorityPrefix, .prefix, .named: true
         }
     }
 
     /// Whether the location matches a path, ignoring precedence.
-    func accepts(_ path: String) -> Bool {
+    func matchesPath(_ path: String) -> Bool {
         switch kind {
-        case .exact: path == text
-        case .priorityPrefix, .prefix: path.hasPrefix(text)
-        case .regex: matches(path)
+        case .exact: path == pathPattern
+        case .priorityPrefix, .prefix: path.hasPrefix(pathPattern)
+        case .regex: regexMatches(path)
         case .named: false
         }
     }
 
     /// Whether the location's regex matches a path.
-    func matches(_ path: String) -> Bool {
-        Pattern(kind: .regexSearch, text: text, ignoresCase: ignoresCase).matches(path) == true
+    func regexMatches(_ path: String) -> Bool {
+        Pattern(kind: .regexSearch, text: pathPattern, ignoresCase: ignoresCase).matches(path) == true
     }
 
     var condition: ConditionExpression {
         switch kind {
-        case .exact: .condition(.path, [.exact(text)])
+        case .exact: .condition(.path, [.exact(pathPattern)])
         case .priorityPrefix, .prefix:
-            text == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: text)])
-        case .regex: .condition(.path, [Pattern(kind: .regexSearch, text: text, ignoresCase: ignoresCase)])
+            pathPattern == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: pathPattern)])
+        case .regex: .condition(.path, [Pattern(kind: .regexSearch, text: pathPattern, ignoresCase: ignoresCase)])
         case .named: .constant(false)
         }
     }
 
     /// The locations sorted so that the first match wins.
-    static func ordered(_ directives: [NginxDirective]) -> [Self] {
+    static func sortedByPrecedence(_ directives: [NginxDirective]) -> [Self] {
         var locations = directives.filter { $0.name == "location" }.map(Self.init).filter { $0.kind != .named }
-        let first = locations.filter { $0.kind == .priorityPrefix }.map(\.text)
+        let first = locations.filter { $0.kind == .priorityPrefix }.map(\.pathPattern)
         // A `^~` prefix precedes regexes, and so do longer prefixes under it.
         for index in locations.indices where locations[index].kind == .prefix {
-            let text = locations[index].text
+            let text = locations[index].pathPattern
             if first.contains(where: { text.hasPrefix($0) }) { locations[index].kind = .priorityPrefix }
         }
         return locations.enumerated().sorted { one, other in
             let (left, right) = (one.element, other.element)
             if left.kind != right.kind { return left.kind.rawValue < right.kind.rawValue }
-            if left.isPrefix, left.text.count != right.text.count { return left.text.count > right.text.count }
+            if left.isPrefix, left.pathPattern.count != right.pathPattern.count {
+                return left.pathPattern.count > right.pathPattern.count
+            }
             return one.offset < other.offset
         }.map(\.element)
     }

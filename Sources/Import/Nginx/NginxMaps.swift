@@ -24,10 +24,10 @@ enum NginxMaps {
     }
 
     /// The name of the map for a variable.
-    static func name(of variable: String) -> String { NameSanitizer.sanitize(variable) }
+    static func mapName(of variable: String) -> String { NameSanitizer.sanitize(variable) }
 
     private static func translateMap(_ map: NginxDirective, _ scope: NginxScope) -> Settings? {
-        guard map.arguments.count == 2, let key = key(map, scope) else { return nil }
+        guard map.arguments.count == 2, let key = lookupKeyTemplate(map, scope) else { return nil }
         let entries = (map.block ?? []).filter { !ignoredParameters.contains($0.name) || !$0.arguments.isEmpty }
         let hasHosts = map.block?.contains { $0.name == "hostnames" && $0.arguments.isEmpty } ?? false
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
@@ -35,7 +35,7 @@ enum NginxMaps {
         for entry in entries {
             let isRegex = entry.name.hasPrefix("~")
             text.hasLocalCaptures = isRegex
-            guard entry.arguments.count == 1, let value = text.template(entry.argument) else { return nil }
+            guard entry.arguments.count == 1, let value = text.template(entry.firstArgument) else { return nil }
             if entry.name == "default" {
                 settings["default"] = .text(value)
             } else if isRegex {
@@ -44,7 +44,7 @@ enum NginxMaps {
                 settings[["regex", expression]] = .text(value)
             } else {
                 let name = entry.name.hasPrefix("\\") ? String(entry.name.dropFirst()) : entry.name
-                guard let keys = hasHosts ? hosts(name) : [name] else { return nil }
+                guard let keys = hasHosts ? hostPatterns(name) : [name] else { return nil }
                 for key in keys { settings[[hasHosts ? "hosts" : "exact", key]] = .text(value) }
             }
         }
@@ -55,9 +55,9 @@ enum NginxMaps {
     }
 
     /// The map's source as an Apus template, or nil if it is unsupported.
-    private static func key(_ map: NginxDirective, _ scope: NginxScope) -> String? {
-        guard map.argument == "$request_uri" else {
-            let key = NginxTemplate(scope: scope).template(map.argument)
+    private static func lookupKeyTemplate(_ map: NginxDirective, _ scope: NginxScope) -> String? {
+        guard map.firstArgument == "$request_uri" else {
+            let key = NginxTemplate(scope: scope).template(map.firstArgument)
             return key.flatMap { $0.contains("${") ? $0 : nil }
         }
         // `$request_uri` can be reduced to the path if no map entry includes a query string.
@@ -68,21 +68,21 @@ enum NginxMaps {
     }
 
     /// Hostnames in Apus syntax, or nil for a trailing wildcard.
-    private static func hosts(_ name: String) -> [String]? {
+    private static func hostPatterns(_ name: String) -> [String]? {
         if name.hasSuffix("*") { return nil }
         return name.hasPrefix(".") ? [String(name.dropFirst()), "*" + name] : [name]
     }
 
     private static func translateGeo(_ geo: NginxDirective, _ scope: NginxScope) -> Settings? {
-        let source = geo.arguments.count == 2 ? geo.argument : "$remote_addr"
+        let source = geo.arguments.count == 2 ? geo.firstArgument : "$remote_addr"
         guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else { return nil }
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
         for entry in geo.block ?? [] where !ignoredParameters.contains(entry.name) {
-            guard entry.arguments.count == 1, !entry.argument.contains("$") else { return nil }
+            guard entry.arguments.count == 1, !entry.firstArgument.contains("$") else { return nil }
             if entry.name == "default" {
-                settings["default"] = .text(entry.argument)
+                settings["default"] = .text(entry.firstArgument)
             } else {
-                settings[["networks", CIDRNotation.normalized(entry.name)]] = .text(entry.argument)
+                settings[["networks", CIDRNotation.normalized(entry.name)]] = .text(entry.firstArgument)
             }
         }
         return addingCatchAllEntry(settings)

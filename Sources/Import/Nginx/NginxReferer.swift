@@ -3,7 +3,7 @@ import ApusConfiguration
 /// Translates `valid_referers`.
 enum NginxReferer {
     /// The condition that the Referer header is valid.
-    static func isValid(in scope: NginxScope) -> ConditionExpression {
+    static func validRefererCondition(in scope: NginxScope) -> ConditionExpression {
         let header = Condition.Subject.header("referer")
         let words = scope.allDirectives("valid_referers").flatMap(\.arguments)
         let servers = scope.allDirectives("server_name").flatMap(\.arguments)

@@ -9,7 +9,7 @@ struct NginxScope {
     /// The Apus maps for `map` and `geo` blocks, by variable name.
     private(set) var mapsByVariable: [String: Settings] = [:]
     /// The source of `$1` and so on, or nil if there are no captures.
-    var groups: CaptureGroups?
+    var captureGroups: CaptureGroups?
     /// Maps generated for templates.
     let generatedMaps: GeneratedMaps
     /// The names of generated maps, by the variable that they compute.
@@ -67,7 +67,7 @@ struct NginxScope {
     func location(for path: String) -> NginxLocation? {
         var found: NginxLocation?
         var block = enclosingBlocks.count > 1 ? enclosingBlocks[1] : []
-        while let next = NginxLocation.ordered(block).first(where: { $0.accepts(path) }) {
+        while let next = NginxLocation.sortedByPrecedence(block).first(where: { $0.matchesPath(path) }) {
             found = next
             block = next.directive.block ?? []
         }
@@ -77,9 +77,9 @@ struct NginxScope {
     /// Resolves a named location that only rewrites to a fixed page.
     ///
     /// Other input is returned unchanged.
-    func page(named text: String) -> String {
+    func resolveNamedPage(named text: String) -> String {
         guard text.hasPrefix("@") else { return text }
-        let block = enclosingBlocks.joined().last { $0.name == "location" && $0.argument == text }?.block ?? []
+        let block = enclosingBlocks.joined().last { $0.name == "location" && $0.firstArgument == text }?.block ?? []
         guard block.count == 1, block[0].name == "rewrite", block[0].arguments.count > 1 else { return text }
         let target = block[0].arguments[1]
         return target.hasPrefix("/") && !target.contains("$") ? target : text
@@ -98,14 +98,14 @@ struct NginxScope {
     func lastDirective(_ name: String) -> NginxDirective? { allDirectives(name).last }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
-    var tryFiles: NginxDirective? { enclosingBlocks.last?.last { $0.name == "try_files" } }
+    var tryFilesDirective: NginxDirective? { enclosingBlocks.last?.last { $0.name == "try_files" } }
 
     /// The `limit_except` of the innermost block, which inner blocks do not inherit.
     var limit: NginxDirective? { enclosingBlocks.last?.last { $0.name == "limit_except" } }
 
     /// Whether an on/off directive is on.
     func isOn(_ name: String, otherwise: Bool = false) -> Bool {
-        lastDirective(name).map { $0.argument != "off" } ?? otherwise
+        lastDirective(name).map { $0.firstArgument != "off" } ?? otherwise
     }
 
     // MARK: Variables
@@ -115,7 +115,7 @@ struct NginxScope {
     /// `condition` is that of the enclosing `if`.
     mutating func set(_ directive: NginxDirective, when condition: ConditionExpression = .constant(true)) {
         guard directive.arguments.count == 2 else { return }
-        let name = String(directive.argument.drop { $0 == "$" })
+        let name = String(directive.firstArgument.drop { $0 == "$" })
         let new = possibleValues(bindingCaptures(directive.arguments[1])).map {
             PossibleValue(text: $0.text, when: .all([condition, $0.when]))
         }
@@ -127,11 +127,11 @@ struct NginxScope {
 
     /// Replaces capture references with generated variables, because later matches overwrite the captures.
     private mutating func bindingCaptures(_ text: String) -> String {
-        guard let groups else { return text }
+        guard let captureGroups else { return text }
         let numbers = Set(text.matches(of: #/\$\{?(\d)\}?/#).map { String($0.output.1) })
         return numbers.sorted().reduce(text) { text, number in
             let variable = "group_\(generatedMapNames.count)"
-            generatedMapNames[variable] = groups.mapName(of: number, in: generatedMaps)
+            generatedMapNames[variable] = captureGroups.mapName(of: number, in: generatedMaps)
             return text.replacing("${\(number)}", with: "${\(variable)}").replacing(
                 "$\(number)",
                 with: "${\(variable)}"
@@ -154,7 +154,7 @@ struct NginxScope {
 
     /// The name of the Apus map that computes a variable, if any.
     func mapName(of variable: String) -> String? {
-        generatedMapNames[variable] ?? (mapsByVariable[variable] == nil ? nil : NginxMaps.name(of: variable))
+        generatedMapNames[variable] ?? (mapsByVariable[variable] == nil ? nil : NginxMaps.mapName(of: variable))
     }
 
     /// Registers the Apus map for a variable.
@@ -179,24 +179,24 @@ struct NginxScope {
                 )
                 return left != right ? left > right : one.offset < other.offset
             }
-            let otherwise = (geo.block ?? []).last { $0.name == "default" }?.argument ?? ""
-            variables[String(geo.argument.drop { $0 == "$" })] =
+            let otherwise = (geo.block ?? []).last { $0.name == "default" }?.firstArgument ?? ""
+            variables[String(geo.firstArgument.drop { $0 == "$" })] =
                 ordered.map(\.element).map { entry in
                     let when = ConditionExpression.condition(.client, [.exact(CIDRNotation.normalized(entry.name))])
-                    return PossibleValue(text: entry.argument, when: when)
+                    return PossibleValue(text: entry.firstArgument, when: when)
                 } + [PossibleValue(text: otherwise, when: .constant(true))]
         }
         for map in block where map.name == "map" && map.arguments.count == 2 {
             let name = String(map.arguments[1].drop { $0 == "$" })
             var entries: [(key: Int, possible: PossibleValue)] = []
             for entry in map.block ?? [] {
-                let value = entry.argument
+                let value = entry.firstArgument
                 switch entry.name {
                 case "hostnames", "volatile": continue
                 case "default": entries.append((2, PossibleValue(text: value, when: .constant(true))))
                 default:
                     let isRegex = entry.name.hasPrefix("~")
-                    let when = NginxVariable.condition(map.argument, entry.name, in: self, isMapKey: true)
+                    let when = NginxVariable.condition(map.firstArgument, entry.name, in: self, isMapKey: true)
                     entries.append((isRegex ? 1 : 0, PossibleValue(text: value, when: when)))
                 }
             }
@@ -215,24 +215,28 @@ struct NginxScope {
     /// `keepsMapVariables`: Also keeps variables that an Apus map computes.
     ///
     /// `depth`: The recursion depth; variables may be cyclic.
-    func possibleValues(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [PossibleValue] {
-        func isFollowed(_ name: String) -> Bool {
+    func possibleValues(_ text: String, keepsMapVariables: Bool = false, depth: Int = 0) -> [PossibleValue] {
+        func shouldExpand(_ name: String) -> Bool {
             guard let values = variables[name] else { return false }
-            return !keepsTables || mapName(of: name) == nil || values.count == 1
+            return !keepsMapVariables || mapName(of: name) == nil || values.count == 1
         }
-        guard let use = NginxVariable.first(in: text, where: isFollowed), let known = variables[use.name]
+        guard let use = NginxVariable.first(in: text, where: shouldExpand), let known = variables[use.name]
         else {
             return [PossibleValue(text: text, when: .constant(true))]
         }
         let before = text[..<use.range.lowerBound]
-        let after = possibleValues(String(text[use.range.upperBound...]), keepsTables: keepsTables, depth: depth)
+        let after = possibleValues(
+            String(text[use.range.upperBound...]),
+            keepsMapVariables: keepsMapVariables,
+            depth: depth
+        )
         // The value of a map may name another map.
         let values =
             depth > 4
             ? known
             : known.flatMap { value in
                 value.text.contains("$")
-                    ? possibleValues(value.text, keepsTables: keepsTables, depth: depth + 1).map {
+                    ? possibleValues(value.text, keepsMapVariables: keepsMapVariables, depth: depth + 1).map {
                         PossibleValue(text: $0.text, when: .all([value.when, $0.when]).simplified)
                     } : [value]
             }
@@ -247,8 +251,8 @@ struct NginxScope {
     }
 
     /// The expanded string if it has exactly one possible value; otherwise nil.
-    func singleValue(_ text: String, keepsTables: Bool = false) -> String? {
-        let all = possibleValues(text, keepsTables: keepsTables)
+    func singleValue(_ text: String, keepsMapVariables: Bool = false) -> String? {
+        let all = possibleValues(text, keepsMapVariables: keepsMapVariables)
         return all.count == 1 ? all[0].text : nil
     }
 }

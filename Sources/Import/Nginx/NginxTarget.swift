@@ -1,7 +1,7 @@
 /// The target of a `proxy_pass`.
 struct NginxTarget {
     /// Whether the backend uses TLS.
-    var isSecure: Bool
+    var usesTLS: Bool
     /// Whether the target comes from `grpc_pass`.
     var isGRPC: Bool
     /// An upstream name, a host with an optional port, or `unix:` and a socket path.
@@ -16,7 +16,7 @@ struct NginxTarget {
         self.isGRPC = isGRPC
         let parts = text.split(separator: "://", maxSplits: 1).map(String.init)
         let rest = parts.last ?? ""
-        isSecure = parts.count == 2 && ["https", "grpcs"].contains(parts[0])
+        usesTLS = parts.count == 2 && ["https", "grpcs"].contains(parts[0])
         if rest.hasPrefix("unix:") {
             let socket = rest.dropFirst(5).split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
             authority = "unix:" + (socket.first ?? "")
@@ -35,14 +35,14 @@ struct NginxTarget {
     }
 
     /// The Host header that nginx sends by default, without the default port of the scheme.
-    var host: String {
+    var defaultHostHeader: String {
         if authority.hasPrefix("unix:") { return "localhost" }
-        let port = isSecure ? ":443" : ":80"
+        let port = usesTLS ? ":443" : ":80"
         return authority.hasSuffix(port) ? String(authority.dropLast(port.count)) : authority
     }
 
     /// The host and port, defaulting to the scheme's port.
-    var address: String { Self.address(authority, port: isSecure ? 443 : 80) }
+    var address: String { Self.address(authority, port: usesTLS ? 443 : 80) }
 
     /// Appends the default port if the authority has none.
     static func address(_ authority: String, port: Int) -> String {

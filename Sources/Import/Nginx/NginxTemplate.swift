@@ -33,7 +33,7 @@ struct NginxTemplate {
     ///
     /// Returns nil if one is unsupported.
     func template(_ text: String, isForLog: Bool = false) -> String? {
-        guard let text = scope.singleValue(text, keepsTables: true) else { return nil }
+        guard let text = scope.singleValue(text, keepsMapVariables: true) else { return nil }
         var written = ""
         var rest = text[...]
         while let match = rest.firstMatch(of: #/\$(?:\{(\w+)\}|(\w+))/#) {
@@ -47,7 +47,7 @@ struct NginxTemplate {
     }
 
     /// The string as a hash or rate limit key, or nil if it is not usable as one.
-    func key(_ text: String) -> String? {
+    func hashKeyTemplate(_ text: String) -> String? {
         // Approximate the raw request URI with the path and query.
         let text = text.replacing(#/\$\{?request_uri\}?/#) { _ in "$uri?$args" }
         return template(text).flatMap { $0.contains("${") && !$0.contains("${request_id}") ? $0 : nil }
@@ -57,13 +57,13 @@ struct NginxTemplate {
         if isForLog, let name = Self.logVariableNames[variable] { return "${\(name)}" }
         if isForLog, Self.emptyVariables.contains(variable) { return "-" }
         if let name = Self.routeVariableNames[variable] { return "${\(name)}" }
-        if variable == "server_name" { return scope.lastDirective("server_name")?.argument }
+        if variable == "server_name" { return scope.lastDirective("server_name")?.firstArgument }
         if let map = scope.mapName(of: variable) { return "${map:\(map)}" }
         if variable.count == 1, variable.first?.isNumber ?? false { return captureGroupTemplate(variable) }
         if variable == "request_uri" { return "${path}\(derivedVariable("is_args") ?? "")${query}" }
         if let generatedMaps = derivedVariable(variable) { return generatedMaps }
         // A header from the auth response is copied to the request under the same name.
-        if let set = scope.allDirectives("auth_request_set").last(where: { $0.argument == "$\(variable)" }),
+        if let set = scope.allDirectives("auth_request_set").last(where: { $0.firstArgument == "$\(variable)" }),
             let header = Self.authResponseHeader(set)
         {
             return "${header:\(header)}"
@@ -79,7 +79,7 @@ struct NginxTemplate {
     /// A template for a capture group, or nil if there is no regex match in scope.
     private func captureGroupTemplate(_ number: String) -> String? {
         if hasLocalCaptures { return "${\(number)}" }
-        guard let groups = scope.groups else { return nil }
+        guard let groups = scope.captureGroups else { return nil }
         if case .path = groups { return "${\(number)}" }
         return "${map:\(groups.mapName(of: number, in: scope.generatedMaps))}"
     }
@@ -109,7 +109,7 @@ struct NginxTemplate {
     ///
     /// With `keepsQuery`, the query is kept by default.
     func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
-        guard let target = scope.singleValue(target, keepsTables: true) else { return nil }
+        guard let target = scope.singleValue(target, keepsMapVariables: true) else { return nil }
         // The map's value may be a complete URL, so the target cannot be split into components.
         if let first = NginxVariable.first(in: target, where: { scope.mapName(of: $0) != nil }),
             first.range.lowerBound == target.startIndex

@@ -54,7 +54,7 @@ enum NginxVariable {
             return .condition(map, [pattern(wanted, isHost: false)])
         }
         if name == "invalid_referer" {
-            let isValid = NginxReferer.isValid(in: scope)
+            let isValid = NginxReferer.validRefererCondition(in: scope)
             return wanted.isEmpty ? isValid : wanted == "1" ? .not(isValid) : .constant(false)
         }
         var pattern = pattern(wanted, isHost: subject(name) == .host)

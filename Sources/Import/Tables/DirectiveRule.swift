@@ -79,12 +79,12 @@ struct ValueConversion: Sendable {
     /// The maximum number of attempts per request.
     static let maxAttempts = 5
     /// The remark for a source that allows more attempts.
-    static let attemptAdvice = "Apus tries a request \(maxAttempts) times at most, including the first attempt"
+    static let maxAttemptsAdvice = "Apus tries a request \(maxAttempts) times at most, including the first attempt"
     /// The remark for HTTP/3, which needs a UDP port that the package does not open by default.
     static let http3Advice = "clients use HTTP/2 until you set http3: true for the listener"
 
     /// The first argument, unchanged.
-    static let text = Self { $0.first.map { .text($0) } }
+    static let firstArgument = Self { $0.first.map { .text($0) } }
     static let number = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }
     /// An nginx duration, in seconds by default.
     static let seconds = Self {

@@ -3,11 +3,11 @@
 extension EnvoyFieldTable {
     /// The table key of the message nested in a field, or nil if its fields are not checked individually.
     static func nestedMessage(_ field: String, of message: String) -> String? {
-        ["\(message).\(field)", field].first { nestedFields[$0] != nil }
+        ["\(message).\(field)", field].first { supportedNestedFields[$0] != nil }
     }
 
     /// The supported fields, by parent field or filter name.
-    static let nestedFields: [String: Set<String>] = [
+    static let supportedNestedFields: [String: Set<String>] = [
         "retry_policy": ["retry_on", "num_retries", "per_try_timeout", "retriable_status_codes"],
         "hash_policy": ["header", "cookie", "query_parameter", "connection_properties"],
         "hash_policy.cookie": ["name"],
@@ -58,7 +58,7 @@ extension EnvoyFieldTable {
     private static let cipherRule = DirectiveRule.changed("Apus uses its default ciphers and curves")
 
     /// Specific advice for unsupported fields of nested messages.
-    static let nestedDifferences: [String: DirectiveRule] = [
+    static let unsupportedNestedFieldRules: [String: DirectiveRule] = [
         "retry_policy.retry_back_off": .changed("Apus retries without backoff"),
         "retry_policy.retry_host_predicate": .changed("retries go to another backend, if there is one"),
         "hash_policy.cookie.ttl": .notImported("no cookie is generated: set 'sticky' for the pool"),

@@ -2,13 +2,13 @@
 enum EnvoyFieldTable {
     /// The import rule for a field of an Envoy message, or nil if the field is unknown.
     static func rule(for field: String, of message: String) -> DirectiveRule? {
-        if (handledFields[message] ?? nestedFields[message])?.contains(field) ?? false { return .handled }
+        if (handledFields[message] ?? supportedNestedFields[message])?.contains(field) ?? false { return .handled }
         let path = "\(message).\(field)"
-        return differences[path] ?? nestedDifferences[path]
-            ?? (unneededFields.contains(field) ? .unneeded(automaticAdvice) : nil)
+        return unsupportedFieldRules[path] ?? unsupportedNestedFieldRules[path]
+            ?? (unneededFields.contains(field) ? .unneeded(managedAutomaticallyAdvice) : nil)
     }
 
-    private static let automaticAdvice = "Apus manages this automatically"
+    private static let managedAutomaticallyAdvice = "Apus manages this automatically"
     private static let xdsAdvice =
         "xDS is not supported: define the resources here, or discover backends with srv, file or url"
 
@@ -109,7 +109,7 @@ enum EnvoyFieldTable {
     private static let listenerFilterTimeoutRule = DirectiveRule.notImported("set timeouts.head for the listener")
 
     /// Fields that are not imported, or that behave differently.
-    static let differences: [String: DirectiveRule] = [
+    static let unsupportedFieldRules: [String: DirectiveRule] = [
         "bootstrap.layered_runtime": runtimeRule, "bootstrap.runtime": runtimeRule,
         "bootstrap.overload_manager": .notImported("set node.max_connections"),
         "listener.bind_to_port": .ifFirstArgument(
@@ -170,7 +170,7 @@ enum EnvoyFieldTable {
     ]
 
     /// The rules for HTTP filters, by the last component of the filter name.
-    static let filterRules: [String: DirectiveRule] = [
+    static let httpFilterRules: [String: DirectiveRule] = [
         "router": .handled, "buffer": .handled, "local_ratelimit": .handled, "health_check": .handled,
         "cors": .handled, "jwt_authn": .handled, "ext_authz": .handled, "basic_auth": .handled,
         "compressor": .handled,

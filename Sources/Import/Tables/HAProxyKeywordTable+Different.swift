@@ -21,8 +21,10 @@ extension HAProxyKeywordTable {
     /// The import rule for TLS options.
     ///
     /// Options that only require TLS 1.2, or are in `alsoIgnoring`, need no action.
-    private static func tlsOptionsRule(besides: Set<String>) -> DirectiveRule {
-        let usual = besides.union(["ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets"])
+    private static func tlsOptionsRule(alsoIgnoring: Set<String>) -> DirectiveRule {
+        let usual = alsoIgnoring.union([
+            "ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets",
+        ])
         return .byArguments {
             $0.allSatisfy(usual.contains) ? .unneeded("TLS 1.2 and 1.3 are enabled") : .changed(tlsProfileAdvice)
         }
@@ -33,7 +35,7 @@ extension HAProxyKeywordTable {
         return words.isEmpty ? .unneeded(advice) : .changed(advice)
     }
 
-    static let differences: [String: DirectiveRule] = [
+    static let unsupportedKeywordRules: [String: DirectiveRule] = [
         "nbproc": .changed("Apus runs one thread per core; start more instances for more processes"),
         "debug": .changed("set log.level: debug"), "limited-quic": .changed(ValueConversion.http3Advice),
         "log-steps": .changed("Apus logs each request once, when it completes"),
@@ -147,11 +149,11 @@ extension HAProxyKeywordTable {
         "compression direction": .changed("Apus compresses only responses"),
         "tune.bufsize": .notImported(headerSizeAdvice), "tune.http.maxhdr": .notImported(headerSizeAdvice),
         "ssl-server-verify": .handled, "ssl-dh-param-file": .unneeded("key exchange uses elliptic curves"),
-        "ssl-default-bind-options": tlsOptionsRule(besides: [
+        "ssl-default-bind-options": tlsOptionsRule(alsoIgnoring: [
             "TLSv1.3", "force-tlsv13", "no-tlsv12", "prefer-client-ciphers",
         ]
         ),
-        "ssl-default-server-options": tlsOptionsRule(besides: []),
+        "ssl-default-server-options": tlsOptionsRule(alsoIgnoring: []),
         "issuers-chain-path": .notImported("append the chain to the certificate file"),
         "program": .notImported("run the program as a systemd service"),
         "tcp-response content": .notImported(bodyFilterAdvice),

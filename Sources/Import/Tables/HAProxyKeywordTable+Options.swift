@@ -4,11 +4,11 @@ extension HAProxyKeywordTable {
     /// A `server` or `bind` option.
     struct Option {
         /// Whether the option takes a value.
-        var hasValue = false
+        var takesValue = false
         var rule: DirectiveRule
     }
 
-    private static let automaticAdvice = "not configurable; Apus manages this automatically"
+    private static let managedAutomaticallyAdvice = "not configurable; Apus manages this automatically"
     private static let tlsDefaultsAdvice = "TLS follows Mozilla's recommendations, with session resumption"
     private static let proxyHeaderAdvice = "extra PROXY v2 options are not supported by send_proxy: v2"
     private static let alpnAdvice = "HTTP listeners offer HTTP/2 and HTTP/1.1"
@@ -42,12 +42,12 @@ extension HAProxyKeywordTable {
             ),
             (
                 "id init-addr log-proto max-reuse pool-max-conn pool-purge-delay pool-low-conn tcp-ut ws", true,
-                .unneeded(automaticAdvice)
+                .unneeded(managedAutomaticallyAdvice)
             ),
-            ("enabled stick tfo", false, .unneeded(automaticAdvice)),
+            ("enabled stick tfo", false, .unneeded(managedAutomaticallyAdvice)),
             (
                 "log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true,
-                .changed(automaticAdvice)
+                .changed(managedAutomaticallyAdvice)
             ),
             ("check-reuse-pool", false, .changed("health checks do not use pooled connections")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("Apus uses every resolved address")),
@@ -91,11 +91,14 @@ extension HAProxyKeywordTable {
             ),
             (
                 "name process thread backlog id level mss nice severity-output tcp-ut expose-fd shards", true,
-                .unneeded(automaticAdvice)
+                .unneeded(managedAutomaticallyAdvice)
             ),
-            ("tfo defer-accept v4v6", false, .unneeded(automaticAdvice)),
-            ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(automaticAdvice)),
-            ("ktls quic-force-retry", false, .changed(automaticAdvice)),
+            ("tfo defer-accept v4v6", false, .unneeded(managedAutomaticallyAdvice)),
+            (
+                "guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true,
+                .changed(managedAutomaticallyAdvice)
+            ),
+            ("ktls quic-force-retry", false, .changed(managedAutomaticallyAdvice)),
             ("no-strict-sni", false, .changed("unknown SNI names are rejected only if the bind has strict-sni")),
             ("gid group uid user mode", true, .notImported(unixSocketAdvice)),
             ("tcp-md5sig", true, .denied("TCP MD5 signatures are not supported")),
@@ -113,9 +116,9 @@ extension HAProxyKeywordTable {
 
     private static func options(_ rows: [(String, Bool, DirectiveRule)], flags: Set<String>) -> [String: Option] {
         var options: [String: Option] = [:]
-        for (names, hasValue, rule) in rows {
+        for (names, takesValue, rule) in rows {
             for name in names.split(separator: " ").map(String.init) {
-                options[name] = Option(hasValue: hasValue && !flags.contains(name), rule: rule)
+                options[name] = Option(takesValue: takesValue && !flags.contains(name), rule: rule)
             }
         }
         return options

@@ -1,16 +1,16 @@
 // HAProxy keywords that need no equivalent, grouped by reason.
 
 extension HAProxyKeywordTable {
-    private static let processReason = "systemd and Apus manage processes, users and runtime files"
-    private static let memoryReason = "Apus grows its buffers and tables as needed"
+    private static let processManagementReason = "systemd and Apus manage processes, users and runtime files"
+    private static let bufferSizingReason = "Apus grows its buffers and tables as needed"
     private static let kernelIOReason = "only tunes kernel I/O"
     private static let idleConnectionReason = "only affects when idle connections are closed"
     private static let loggingReason = "the access log records every request in full"
-    private static let counterReason = "counters are imported with the rules that use them"
+    private static let stickCounterReason = "counters are imported with the rules that use them"
     private static let statsPageReason = "Apus has no HAProxy stats page"
     private static let healthCheckReason = "does not affect the health check request"
 
-    static let unneededRules: [String: DirectiveRule] = Dictionary(
+    static let unneededKeywordRules: [String: DirectiveRule] = Dictionary(
         uniqueKeysWithValues: keywordsByReason.flatMap { reason, names in
             names.split(separator: "\n").flatMap { $0.split(separator: ",") }.map {
                 (String($0.trimmingPrefix(" ")), DirectiveRule.unneeded(reason))
@@ -20,7 +20,7 @@ extension HAProxyKeywordTable {
 
     private static let keywordsByReason: [(String, String)] = [
         (
-            processReason,
+            processManagementReason,
             """
             daemon, user, group, uid, gid, chroot, pidfile, nbthread, cpu-map, master-worker, node
             description, ulimit-n, strict-limits, zero-warning, localpeer, quiet, set-dumpable
@@ -31,7 +31,7 @@ extension HAProxyKeywordTable {
             numa-cpu-mapping, no-memory-trimming, id, enabled, declare, pp2-never-send-local
             """
         ),
-        (memoryReason, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns"),
+        (bufferSizingReason, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns"),
         (
             kernelIOReason,
             """
@@ -60,7 +60,7 @@ extension HAProxyKeywordTable {
             """
         ),
         (
-            counterReason,
+            stickCounterReason,
             """
             http-request sc-inc-gpc, http-request sc-inc-gpc0, http-request sc-inc-gpc1, http-request sc-set-gpt0
             http-response track-sc0, http-response sc-inc-gpc0, http-request unset-var, http-response set-var

@@ -18,8 +18,8 @@ enum HAProxyKeywordTable {
     /// Rules by exact keyword.
     static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: handledKeywords.map { ($0, .handled) })
         .merging(mappedKeywords) { $1 }
-        .merging(unneededRules) { $1 }
-        .merging(differences) { $1 }
+        .merging(unneededKeywordRules) { $1 }
+        .merging(unsupportedKeywordRules) { $1 }
 
     /// Keywords that have dedicated import code.
     private static let handledKeywords = [
@@ -58,8 +58,8 @@ enum HAProxyKeywordTable {
         "maxconn": .mappedKey(.listener, "max_connections", .number),
         "timeout connect": .mappedKey(.pool, "timeouts.connect", .milliseconds),
         "contimeout": .mappedKey(.pool, "timeouts.connect", .milliseconds),
-        "srvtimeout": .mappedKey(.pool, "timeouts", durationForKeys("response", "idle")),
-        "timeout server": .mappedKey(.pool, "timeouts", durationForKeys("response", "idle")),
+        "srvtimeout": .mappedKey(.pool, "timeouts", durationForBothSettings("response", "idle")),
+        "timeout server": .mappedKey(.pool, "timeouts", durationForBothSettings("response", "idle")),
         "timeout tunnel": .mappedKey(.pool, "timeouts.tunnel", .milliseconds),
         "option http-buffer-request": .mappedKey(.pool, "request_buffering", .always("true")),
         "option abortonclose": .mappedKey(.pool, "abort_on_close", .always("true")),
@@ -77,7 +77,7 @@ enum HAProxyKeywordTable {
         ),
     ]
 
-    private static func durationForKeys(_ one: String, _ other: String) -> ValueConversion {
+    private static func durationForBothSettings(_ one: String, _ other: String) -> ValueConversion {
         ValueConversion { words in
             ValueConversion.milliseconds.convert(words).map { [(one, $0), (other, $0)] }.map(
                 Setting.init(compoundKeywords:)

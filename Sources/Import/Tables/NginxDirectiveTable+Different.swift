@@ -13,14 +13,14 @@ extension NginxDirectiveTable {
     /// Applies the import rule unless the directive is set to `off`.
     ///
     /// See `ruleWhenOff` for the opposite.
-    private static func whenOn(_ rule: DirectiveRule) -> DirectiveRule {
+    private static func ruleWhenOn(_ rule: DirectiveRule) -> DirectiveRule {
         .ifFirstArgument(["off"], .unneeded("off is the Apus default"), else: rule)
     }
-    private static func whenOff(_ rule: DirectiveRule) -> DirectiveRule {
+    private static func ruleWhenOff(_ rule: DirectiveRule) -> DirectiveRule {
         .ifFirstArgument(["off"], rule, else: .unneeded("on is the Apus default"))
     }
 
-    static let differences: [String: DirectiveRule] = [
+    static let unsupportedDirectiveRules: [String: DirectiveRule] = [
         "limit_rate": .ifFirstArgument(["0"], .unneeded("0 means no limit"), else: .notImported(bandwidthAdvice)),
         "limit_rate_after": .notImported(bandwidthAdvice),
         "proxy_limit_rate": .notImported(bandwidthAdvice), "proxy_download_rate": .notImported(bandwidthAdvice),
@@ -37,31 +37,31 @@ extension NginxDirectiveTable {
         "grpc_ssl_crl": .notImported("CRLs are not supported for backends"),
         "proxy_cookie_flags": .notImported("set response_rules that replace set-cookie"),
         "proxy_set_body": .notImported(bodyFilterAdvice),
-        "proxy_pass_request_body": whenOff(.changed("Apus always forwards request bodies")),
+        "proxy_pass_request_body": ruleWhenOff(.changed("Apus always forwards request bodies")),
         "proxy_method": .notImported("Apus forwards the request method unchanged"),
         "proxy_bind": .notImported(sourceAddressAdvice), "grpc_bind": .notImported(sourceAddressAdvice),
         "proxy_ignore_headers": ignoreHeadersRule, "grpc_ignore_headers": ignoreHeadersRule,
         "grpc_pass_header": .notImported("stop removing the header in response_rules"),
         "proxy_force_ranges": .notImported("range requests are handled by backends"),
-        "mirror_request_body": whenOff(
+        "mirror_request_body": ruleWhenOff(
             .changed("mirrored requests include the body; mirror.body_size: 0B mirrors only those without one")
         ),
-        "merge_slashes": whenOff(.changed("route matching always merges slashes")),
-        "underscores_in_headers": whenOff(
+        "merge_slashes": ruleWhenOff(.changed("route matching always merges slashes")),
+        "underscores_in_headers": ruleWhenOff(
             .changed("headers with underscores are forwarded, unless they imitate a header that is set")
         ),
-        "ignore_invalid_headers": whenOff(.changed("requests with invalid headers get 400")),
-        "chunked_transfer_encoding": whenOff(.changed("responses of unknown length are chunked")),
-        "absolute_redirect": whenOff(.changed("relative redirects are sent as written")),
-        "server_name_in_redirect": whenOn(.changed("redirects keep the requested host")),
-        "port_in_redirect": whenOff(.changed("redirects to a path keep the requested port")),
+        "ignore_invalid_headers": ruleWhenOff(.changed("requests with invalid headers get 400")),
+        "chunked_transfer_encoding": ruleWhenOff(.changed("responses of unknown length are chunked")),
+        "absolute_redirect": ruleWhenOff(.changed("relative redirects are sent as written")),
+        "server_name_in_redirect": ruleWhenOn(.changed("redirects keep the requested host")),
+        "port_in_redirect": ruleWhenOff(.changed("redirects to a path keep the requested port")),
         "charset_map": .notImported(bodyFilterAdvice), "source_charset": .notImported(bodyFilterAdvice),
         "charset_types": .handled,
-        "override_charset": whenOn(.notImported(bodyFilterAdvice)), "sub_filter": .notImported(bodyFilterAdvice),
+        "override_charset": ruleWhenOn(.notImported(bodyFilterAdvice)), "sub_filter": .notImported(bodyFilterAdvice),
         "slice": .notImported(cacheAdvice),
-        "gunzip": whenOn(.notImported(bodyFilterAdvice)), "ssi": whenOn(.notImported(bodyFilterAdvice)),
+        "gunzip": ruleWhenOn(.notImported(bodyFilterAdvice)), "ssi": ruleWhenOn(.notImported(bodyFilterAdvice)),
         "add_trailer": .notImported("Apus forwards trailers unchanged"),
-        "userid": whenOn(.notImported("no user ID cookie is set; set one in the backend")),
+        "userid": ruleWhenOn(.notImported("no user ID cookie is set; set one in the backend")),
         "post_action": .notImported("set 'mirror' for the route"),
         "http3": .changed(ValueConversion.http3Advice),
         "modsecurity": .ifFirstArgument(
@@ -82,7 +82,7 @@ extension NginxDirectiveTable {
         ),
         "auth_jwt_require": .denied("only the issuer and audience are checked: set jwt.audience"),
         "auth_jwt_type": .ifFirstArgument(["signed"], .handled, else: .denied("encrypted tokens are not supported")),
-        "disable_symlinks": whenOn(.changed("symlinks are followed if they stay within the directory")),
+        "disable_symlinks": ruleWhenOn(.changed("symlinks are followed if they stay within the directory")),
         "if_modified_since": .ifFirstArgument(
             ["before"],
             .unneeded("if_modified_since before is the Apus default"),
@@ -107,11 +107,12 @@ extension NginxDirectiveTable {
         "ssl_conf_command": .changed(tlsProfileAdvice), "proxy_ssl_conf_command": .changed(tlsProfileAdvice),
         "grpc_ssl_conf_command": .changed(tlsProfileAdvice), "ssl_ecdh_curve": .changed(tlsProfileAdvice),
         "grpc_ssl_protocols": .notImported("backends use TLS 1.2 or 1.3: set tls.minimum_version for the pool"),
-        "ssl_early_data": whenOn(.changed("Apus does not accept TLS early data (0-RTT)")),
-        "ssl_stapling": whenOn(.notImported("OCSP stapling is not supported")),
-        "proxy_ssl_server_name": whenOff(.changed(sniAdvice)), "grpc_ssl_server_name": whenOff(.changed(sniAdvice)),
-        "recursive_error_pages": whenOn(.changed("error pages are not recursive")),
-        "msie_refresh": whenOn(.changed("Apus sends normal redirects to Internet Explorer")),
+        "ssl_early_data": ruleWhenOn(.changed("Apus does not accept TLS early data (0-RTT)")),
+        "ssl_stapling": ruleWhenOn(.notImported("OCSP stapling is not supported")),
+        "proxy_ssl_server_name": ruleWhenOff(.changed(sniAdvice)),
+        "grpc_ssl_server_name": ruleWhenOff(.changed(sniAdvice)),
+        "recursive_error_pages": ruleWhenOn(.changed("error pages are not recursive")),
+        "msie_refresh": ruleWhenOn(.changed("Apus sends normal redirects to Internet Explorer")),
         "gzip_disable": .ifFirstArgument(
             ["msie6"],
             .unneeded("only affects obsolete browsers"),
@@ -119,10 +120,10 @@ extension NginxDirectiveTable {
         ),
         "gzip_proxied": .ifFirstArgument(["any"], .unneeded(compressionAdvice), else: .changed(compressionAdvice)),
         "gzip_http_version": .changed(compressionAdvice),
-        "gzip_vary": whenOff(.changed("compressible responses always have Vary")),
+        "gzip_vary": ruleWhenOff(.changed("compressible responses always have Vary")),
         "auth_delay": .notImported("auth failures are not delayed: set rate_limit against brute force"),
         "auth_jwt_key_cache": .changed("JWT signing keys are refreshed every five minutes"),
-        "real_ip_recursive": whenOff(.changed("all trusted proxy addresses are skipped")),
+        "real_ip_recursive": ruleWhenOff(.changed("all trusted proxy addresses are skipped")),
         "proxy_next_upstream_timeout": retryTimeoutRule, "grpc_next_upstream_timeout": retryTimeoutRule,
         "keyval_zone": .notImported("use a file-backed map, which is reloaded when the file changes"),
         "upstream_conf": .notImported("use the admin API to change backends"),
@@ -157,8 +158,8 @@ extension NginxDirectiveTable {
         ("auth_jwt_", .handled), ("secure_link_", .handled), ("modsecurity_", .handled),
         ("access_by_lua", .denied("scripting is not supported: enforce access in the backend")),
         ("js_access", .denied("scripting is not supported: enforce access in the backend")),
-        ("proxy_cache", whenOn(.notImported(cacheAdvice))), ("proxy_no_cache", .notImported(cacheAdvice)),
-        ("proxy_store", whenOn(.notImported(cacheAdvice))),
+        ("proxy_cache", ruleWhenOn(.notImported(cacheAdvice))), ("proxy_no_cache", .notImported(cacheAdvice)),
+        ("proxy_store", ruleWhenOn(.notImported(cacheAdvice))),
         ("fastcgi_", .unneeded(nonHTTPBackendAdvice)), ("uwsgi_", .unneeded(nonHTTPBackendAdvice)),
         ("scgi_", .unneeded(nonHTTPBackendAdvice)),
         ("memcached_", .unneeded(nonHTTPBackendAdvice)),

@@ -3,8 +3,8 @@
 extension NginxDirectiveTable {
     static let sharedStateReason = "nodes share backend state by gossip"
     static let idleConnectionReason = "only affects when idle connections are closed"
-    private static let processReason = "systemd and Apus manage processes, users and runtime files"
-    private static let memoryReason = "Apus grows its buffers and tables as needed"
+    private static let processManagementReason = "systemd and Apus manage processes, users and runtime files"
+    private static let bufferSizingReason = "Apus grows its buffers and tables as needed"
     private static let kernelIOReason = "only tunes kernel I/O"
     private static let loggingReason = "relevant events are in the node's log"
     private static let tlsDefaultsReason = "TLS follows Mozilla's recommendations, with session resumption"
@@ -12,7 +12,7 @@ extension NginxDirectiveTable {
     private static let obsoleteBrowserReason = "only affects obsolete browsers"
     private static let bufferingReason = "responses are streamed, never buffered to disk"
 
-    static let unneededRules: [String: DirectiveRule] = Dictionary(
+    static let unneededDirectiveRules: [String: DirectiveRule] = Dictionary(
         uniqueKeysWithValues: directivesByReason.flatMap { reason, names in
             names.split(separator: " ").map { (String($0), DirectiveRule.unneeded(reason)) }
         }
@@ -20,7 +20,7 @@ extension NginxDirectiveTable {
 
     private static let directivesByReason: [(String, String)] = [
         (
-            processReason,
+            processManagementReason,
             """
             accept_mutex accept_mutex_delay daemon debug_connection debug_points env epoll_events load_module \
             lock_file master_process multi_accept pcre_jit pid thread_pool timer_resolution use user \
@@ -29,7 +29,7 @@ extension NginxDirectiveTable {
             """
         ),
         (
-            memoryReason,
+            bufferSizingReason,
             """
             client_body_buffer_size client_body_in_file_only client_body_in_single_buffer client_body_temp_path \
             client_header_buffer_size connection_pool_size fastcgi_temp_path grpc_buffer_size map_hash_bucket_size \

@@ -13,8 +13,8 @@ enum NginxDirectiveTable {
     static let rules: [String: DirectiveRule] =
         Dictionary(uniqueKeysWithValues: handledDirectives.map { ($0, .handled) })
         .merging(mappedDirectives) { $1 }
-        .merging(unneededRules) { $1 }
-        .merging(differences) { $1 }
+        .merging(unneededDirectiveRules) { $1 }
+        .merging(unsupportedDirectiveRules) { $1 }
 
     /// Directives that have dedicated import code.
     private static let handledDirectives = [

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// The order of YAML keys in the generated configuration.
 enum YAMLKeyOrder {
-    private static let keys = [
+    private static let orderedKeys = [
         // Listeners.
         "socket", "address", "protocol", "tls", "accept_from", "accept_proxy", "trusted_proxies", "trusted_headers",
         "sessions",
@@ -20,7 +20,7 @@ enum YAMLKeyOrder {
         // Timeouts.
         "head", "connect", "body", "response", "idle", "tunnel",
     ]
-    private static let positionsByKey = Dictionary(uniqueKeysWithValues: keys.enumerated().map { ($1, $0) })
+    private static let positionsByKey = Dictionary(uniqueKeysWithValues: orderedKeys.enumerated().map { ($1, $0) })
 
     /// Sorts the settings if all keys are known; otherwise keeps their order.
     static func sorted(_ settings: Settings) -> Settings {

@@ -10,7 +10,7 @@ struct YAMLWriter {
     private var anchors: YAMLAnchors
 
     /// Renders a configuration and its comments.
-    static func text(of site: ImportedConfig) -> String {
+    static func render(of site: ImportedConfig) -> String {
         var writer = Self(anchors: YAMLAnchors(site.writtenRoutes))
         writer.writeComment(site.comments, indent: 0)
         if !site.comments.isEmpty { writer.text += "\n" }
@@ -142,7 +142,7 @@ struct YAMLWriter {
 
 extension ImportedRoute {
     /// Whether the route only names a pool.
-    fileprivate var isPoolOnly: Bool { match.isEmpty && settings.isEmpty && target["pool"] != nil }
+    fileprivate var isPoolOnly: Bool { match.matchesAllRequests && settings.isEmpty && target["pool"] != nil }
 
     /// The route without its comments and origin.
     fileprivate var withoutComments: Self {

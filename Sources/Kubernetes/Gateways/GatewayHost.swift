@@ -1,19 +1,19 @@
 /// The hostname of a Gateway listener or route: exact, wildcard, or empty to match all hosts.
 struct GatewayHost: Hashable, Comparable, Sendable {
     /// The hostname, such as `*.example.com`, or an empty string to match all hosts.
-    let text: String
+    let hostname: String
 
-    init(_ text: String?) { self.text = text ?? "" }
+    init(_ text: String?) { self.hostname = text ?? "" }
 
-    var matchesAll: Bool { text.isEmpty }
+    var matchesAll: Bool { hostname.isEmpty }
 
     /// Whether this hostname matches every host that `other` matches.
     func covers(_ other: Self) -> Bool {
-        matchesAll || self == other || text.hasPrefix("*.") && other.text.hasSuffix(text.dropFirst())
+        matchesAll || self == other || hostname.hasPrefix("*.") && other.hostname.hasSuffix(hostname.dropFirst())
     }
 
     /// The hosts that both match, or nil if they do not overlap.
     func intersection(with other: Self) -> Self? { covers(other) ? other : other.covers(self) ? self : nil }
 
-    static func < (one: Self, other: Self) -> Bool { one.text < other.text }
+    static func < (one: Self, other: Self) -> Bool { one.hostname < other.hostname }
 }

@@ -7,13 +7,13 @@ struct GatewayListener {
     let spec: Gateway.Listener
     let host: GatewayHost
     /// The configured listener whose settings are copied, or nil for an unsupported protocol.
-    let template: String?
+    let templateListenerName: String?
     /// The route kinds that the listener accepts.
-    private(set) var allowedKinds: [String] = []
+    private(set) var allowedRouteKinds: [String] = []
     private(set) var certificates: [SuppliedCertificate] = []
     /// The reason why the listener is not accepted, if any.
     private var rejection: GatewayError?
-    private var conflict: GatewayError?
+    private var conflictError: GatewayError?
     private var routeKindError: GatewayError?
     private var certificateError: GatewayError?
     /// Identifies the routes attached to this listener, by their `origin` strings.
@@ -33,24 +33,24 @@ struct GatewayListener {
         certificate: (ObjectReference) throws(GatewayError) -> SuppliedCertificate
     ) {
         (self.spec, host) = (spec, GatewayHost(spec.hostname))
-        template = spec.isHTTP ? templates.first { $0.isSecure == spec.isSecure }?.name : nil
-        guard template != nil else {
+        templateListenerName = spec.isHTTP ? templates.first { $0.isSecure == spec.isSecure }?.name : nil
+        guard templateListenerName != nil else {
             let why = spec.isHTTP ? "no Apus listener uses this protocol" : "Apus serves HTTP and HTTPS"
             rejection = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(why)")
             return
         }
-        readKinds()
+        readAllowedRouteKinds()
         let others = gateway.listeners.filter { $0.port == spec.port && $0.isHTTP && $0.name != spec.name }
         if let other = others.first(where: { $0.protocol != spec.protocol }) {
-            conflict = GatewayError(
+            conflictError = GatewayError(
                 "ProtocolConflict",
                 "the listener \(other.name) uses the same port with another protocol"
             )
         } else if let other = others.first(where: { $0.hostname == spec.hostname }) {
-            conflict = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
+            conflictError = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
         }
-        rejection = conflict
-        if !host.matchesAll, !NameSyntax.isDomain(String(host.text.trimmingPrefix("*."))) {
+        rejection = conflictError
+        if !host.matchesAll, !NameSyntax.isDomain(String(host.hostname.trimmingPrefix("*."))) {
             rejection = GatewayError("UnsupportedValue", "invalid hostname")
         }
         guard spec.isSecure else { return }
@@ -65,10 +65,10 @@ struct GatewayListener {
         }
     }
 
-    private mutating func readKinds() {
+    private mutating func readAllowedRouteKinds() {
         let named = spec.allowedRoutes?.kinds ?? []
         let own = named.filter { $0.group ?? GatewayAPI.group == GatewayAPI.group }.map(\.kind)
-        allowedKinds = Self.supportedRouteKinds.filter { named.isEmpty || own.contains($0) }
+        allowedRouteKinds = Self.supportedRouteKinds.filter { named.isEmpty || own.contains($0) }
         if own.count < named.count || !own.allSatisfy(Self.supportedRouteKinds.contains) {
             routeKindError = GatewayError("InvalidRouteKinds", "Apus serves only the kinds HTTPRoute and GRPCRoute")
         }
@@ -84,7 +84,7 @@ struct GatewayListener {
 
     /// Whether `allowedRoutes` admits a route of this kind and namespace.
     func allows(_ kind: String, of namespace: String, in objects: KubernetesObjects, localNamespace: String) -> Bool {
-        guard allowedKinds.contains(kind) else { return false }
+        guard allowedRouteKinds.contains(kind) else { return false }
         let rule = spec.allowedRoutes?.namespaces
         switch rule?.from ?? "Same" {
         case "All": return true
@@ -103,13 +103,17 @@ struct GatewayListener {
         let unusable = (rejection ?? certificateError).map { GatewayError("Invalid", $0.message) }
         return GatewayStatus.Listener(
             name: spec.name,
-            supportedKinds: allowedKinds.map { .init(group: GatewayAPI.group, kind: $0) },
+            supportedKinds: allowedRouteKinds.map { .init(group: GatewayAPI.group, kind: $0) },
             attachedRoutes: attachedRoutes.count,
             conditions: [
                 StatusCondition("Accepted", unless: rejection),
                 StatusCondition("Programmed", unless: unusable ?? pendingReason),
                 StatusCondition("ResolvedRefs", unless: certificateError ?? routeKindError),
-                StatusCondition("Conflicted", isTrue: conflict != nil, conflict ?? GatewayError("NoConflicts", "")),
+                StatusCondition(
+                    "Conflicted",
+                    isTrue: conflictError != nil,
+                    conflictError ?? GatewayError("NoConflicts", "")
+                ),
             ]
         )
     }

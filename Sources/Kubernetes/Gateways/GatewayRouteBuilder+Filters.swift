@@ -8,7 +8,7 @@ extension GatewayRouteBuilder {
     private static let grpcTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
 
     /// Translates everything in a rule except its matches.
-    func actions(of spec: RouteSpec.Rule) throws(GatewayError) -> Rule {
+    func translateActions(of spec: RouteSpec.Rule) throws(GatewayError) -> Rule {
         let backends = (spec.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
         let common = backends.first?.filters ?? []
         guard backends.allSatisfy({ $0.filters ?? [] == common }) else {
@@ -22,7 +22,7 @@ extension GatewayRouteBuilder {
             throw .unsupported("unsupported filter type \(other.type)")
         }
         var rule = Rule()
-        rule.keys["response_headers"] = try Self.headerChanges(filters.compactMap(\.responseHeaderModifier))
+        rule.routeSettings["response_headers"] = try Self.headerChanges(filters.compactMap(\.responseHeaderModifier))
         if let cors = filters.compactMap(\.cors).last { Self.applyCORS(cors, in: &rule) }
         if let redirect = filters.compactMap(\.requestRedirect).first {
             try Self.requireLiteral(redirect)
@@ -30,17 +30,17 @@ extension GatewayRouteBuilder {
             return rule
         }
         addBackends(&rule, to: backends)
-        guard rule.keys["respond"] == nil else { return rule }
-        rule.keys["request_headers"] = try Self.headerChanges(filters.compactMap(\.requestHeaderModifier))
+        guard rule.routeSettings["respond"] == nil else { return rule }
+        rule.routeSettings["request_headers"] = try Self.headerChanges(filters.compactMap(\.requestHeaderModifier))
         for rewrite in filters.compactMap(\.urlRewrite) {
             try Self.requireLiteral(rewrite)
-            if let host = rewrite.hostname { rule.keys["rewrite.host"] = .text(host) }
-            guard let (key, path) = rewrite.path?.entry else { continue }
-            (rule.keys["rewrite.path"], rule.keys["rewrite.path_prefix"]) = (nil, nil)
-            rule.keys[["rewrite", key]] = path
+            if let host = rewrite.hostname { rule.routeSettings["rewrite.host"] = .text(host) }
+            guard let (key, path) = rewrite.path?.pathSetting else { continue }
+            (rule.routeSettings["rewrite.path"], rule.routeSettings["rewrite.path_prefix"]) = (nil, nil)
+            rule.routeSettings[["rewrite", key]] = path
         }
         for mirror in filters.compactMap(\.requestMirror) { add(mirror, to: &rule) }
-        rule.keys["timeouts"] = route.isGRPC ? Self.grpcTimeouts : try spec.timeouts.flatMap(Self.timeouts)
+        rule.routeSettings["timeouts"] = route.isGRPC ? Self.grpcTimeouts : try spec.timeouts.flatMap(Self.timeouts)
         if spec.retry != nil { rule.warnings.append("retry has no effect; the pool's default retries apply") }
         if spec.sessionPersistence != nil { rule.warnings.append("sessionPersistence has no effect") }
         return rule
@@ -54,7 +54,7 @@ extension GatewayRouteBuilder {
 
     private static func requireLiteral(_ destination: RouteSpec.Destination) throws(GatewayError) {
         try requireLiteral(destination.hostname)
-        try requireLiteral(destination.path?.entry?.value.text)
+        try requireLiteral(destination.path?.pathSetting?.value.text)
     }
 
     /// Merges header modifier filters in order.
@@ -97,7 +97,7 @@ extension GatewayRouteBuilder {
         }
         redirect["host"] = destination.hostname.map(Setting.text)
         redirect["port"] = "\(destination.port ?? destination.scheme.map { $0 == "https" ? 443 : 80 } ?? port.number)"
-        if let (key, path) = destination.path?.entry { redirect[key] = path }
+        if let (key, path) = destination.path?.pathSetting { redirect[key] = path }
         redirect["status"] = "\(destination.statusCode ?? 302)"
         return .mapping(redirect)
     }
@@ -106,9 +106,9 @@ extension GatewayRouteBuilder {
         let numerator = Int(mirror.fraction?.numerator ?? mirror.percent ?? 100)
         let denominator = max(1, Int(mirror.fraction?.denominator ?? 100))
         guard numerator > 0 else { return }
-        guard rule.keys["mirror"] == nil else { return rule.warnings.append("only the first mirror is used") }
+        guard rule.routeSettings["mirror"] == nil else { return rule.warnings.append("only the first mirror is used") }
         guard let pool = addPool(for: mirror.backendRef, to: &rule) else { return }
-        rule.keys["mirror"] = [
+        rule.routeSettings["mirror"] = [
             "pool": .text(pool), "percent": "\(max(1, (100 * numerator + denominator / 2) / denominator))",
         ]
     }
@@ -157,13 +157,13 @@ extension GatewayRouteBuilder {
             cors["credentials"] = "true"
         }
         cors["max_age"] = "\(min(spec.maxAge ?? 5, 7 * 86_400))s"
-        rule.keys["cors"] = .mapping(cors)
+        rule.routeSettings["cors"] = .mapping(cors)
     }
 }
 
 extension RouteSpec.PathModifier {
     /// The key and value to set under `rewrite` or `redirect`.
-    fileprivate var entry: (key: String, value: Setting)? {
+    fileprivate var pathSetting: (key: String, value: Setting)? {
         guard let path = replaceFullPath ?? replacePrefixMatch else { return nil }
         return (replaceFullPath == nil ? "path_prefix" : "path", .text(path.isEmpty ? "/" : path))
     }

@@ -8,7 +8,7 @@ final class GatewayRouteBuilder {
         var fragment: ConfigurationFragment
         var diagnostics: [FragmentError]
         /// The Service ports whose endpoints the pools need.
-        var ports: [ServicePort]
+        var servicePorts: [ServicePort]
         /// The error message for each dropped rule.
         var droppedRuleErrors: [String]
     }
@@ -17,7 +17,7 @@ final class GatewayRouteBuilder {
     struct Rule {
         var matches: [Settings] = []
         /// All settings except `match` and `redirect`.
-        var keys = Settings()
+        var routeSettings = Settings()
         var redirect: RouteSpec.Destination?
         /// The backends by pool name.
         var backends: [String: ServedRoute.Backend] = [:]
@@ -27,7 +27,7 @@ final class GatewayRouteBuilder {
 
     /// A placeholder listener used to validate rules.
     private static let validationPort = ServedGateway.Port(
-        listener: "trial",
+        listenerName: "trial",
         template: "trial",
         isSecure: false,
         number: 80
@@ -65,7 +65,12 @@ final class GatewayRouteBuilder {
         }
         let fragment = fragment(of: route.hostsByPort.isEmpty ? [] : rules, at: route.hostsByPort)
         let ports = route.hostsByPort.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
-        return Outcome(fragment: fragment, diagnostics: diagnostics, ports: ports, droppedRuleErrors: droppedRuleErrors)
+        return Outcome(
+            fragment: fragment,
+            diagnostics: diagnostics,
+            servicePorts: ports,
+            droppedRuleErrors: droppedRuleErrors
+        )
     }
 
     /// Translates and validates a rule.
@@ -77,7 +82,7 @@ final class GatewayRouteBuilder {
             do throws(GatewayError) { matches.append(try conditions(of: match)) } catch { problem = error.message }
         }
         do throws(GatewayError) {
-            var rule = try actions(of: spec)
+            var rule = try translateActions(of: spec)
             rule.matches = matches
             problem = problem ?? self.validationError(of: rule)
             if problem == nil { return (rule, nil) }
@@ -85,13 +90,13 @@ final class GatewayRouteBuilder {
             problem = error.message
         }
         let keys: Setting = ["respond": ["status": failureStatus]]
-        matches.removeAll { self.validationError(of: Rule(matches: [$0], keys: keys.settings)) != nil }
-        return (Rule(matches: matches, keys: keys.settings), problem)
+        matches.removeAll { self.validationError(of: Rule(matches: [$0], routeSettings: keys.settings)) != nil }
+        return (Rule(matches: matches, routeSettings: keys.settings), problem)
     }
 
     private func validationError(of rule: Rule) -> String? {
         fragment(of: [rule], at: [Self.validationPort: Set(route.hosts)])
-            .errors(onListeners: [Self.validationPort.listener], checkRegex: checkRegex).first?.userMessage
+            .errors(onListeners: [Self.validationPort.listenerName], checkRegex: checkRegex).first?.userMessage
     }
 
     private func fragment(of rules: [Rule], at hostsByPort: [ServedGateway.Port: Set<GatewayHost>])
@@ -100,11 +105,11 @@ final class GatewayRouteBuilder {
         var (settings, lists) = (Settings(), [String: String]())
         for (name, backend) in rules.flatMap(\.backends).sorted(by: { $0.key < $1.key }) {
             let pool: Setting = ["algorithm": "least_connections", "protocol": backend.usesHTTP2 ? "h2" : "http1"]
-            (settings[["pools", name]], lists[name]) = (pool, backend.port.name)
+            (settings[["pools", name]], lists[name]) = (pool, backend.port.backendListName)
         }
-        for (port, hosts) in hostsByPort.sorted(by: { $0.key.listener < $1.key.listener }) {
+        for (port, hosts) in hostsByPort.sorted(by: { $0.key.listenerName < $1.key.listenerName }) {
             let routes = rules.flatMap { self.routes(of: $0, at: port, for: hosts) }
-            if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
+            if !routes.isEmpty { settings[["listeners", port.listenerName, "routes"]] = .list(routes) }
         }
         var fragment = ConfigurationFragment(
             origin: route.origin,
@@ -115,14 +120,14 @@ final class GatewayRouteBuilder {
         let scope = "\(route.metadata.name).\(route.metadata.effectiveNamespace)_\(route.isGRPC ? "grpc" : "http")"
         fragment.explicitPoolNameSuffix = IngressRouteBuilder.truncatedName(scope, to: 128)
         (fragment.source, fragment.backendLists, fragment.originalPaths) = (.kubernetes, lists, originalPaths)
-        for port in hostsByPort.keys { fragment.listenerTemplates[port.listener] = port.template }
+        for port in hostsByPort.keys { fragment.listenerTemplates[port.listenerName] = port.template }
         return fragment
     }
 
     private func routes(of rule: Rule, at port: ServedGateway.Port, for hosts: Set<GatewayHost>) -> [Setting] {
-        var keys = rule.keys
+        var keys = rule.routeSettings
         keys["redirect"] = rule.redirect.map { Self.redirect(to: $0, at: port) }
-        let named = hosts.filter { !$0.matchesAll }.sorted().map { Setting.text($0.text) }
+        let named = hosts.filter { !$0.matchesAll }.sorted().map { Setting.text($0.hostname) }
         let conditions: [Setting?] = (named.isEmpty ? [] : [.list(named)]) + (named.count < hosts.count ? [nil] : [])
         return conditions.flatMap { host in
             rule.matches.map { match in
@@ -154,12 +159,16 @@ final class GatewayRouteBuilder {
         }
         guard weights.count > 1 else {
             let name = weights.keys.first.flatMap(\.self)
-            if let name { rule.keys["pool"] = .text(name) } else { rule.keys["respond.status"] = failureStatus }
+            if let name {
+                rule.routeSettings["pool"] = .text(name)
+            } else {
+                rule.routeSettings["respond.status"] = failureStatus
+            }
             return
         }
         // The summed weight of a repeated backend may exceed the maximum.
         let divisor = ((weights.values.max() ?? 1) - 1) / 1_000_000 + 1
-        rule.keys["pools"] = .list(
+        rule.routeSettings["pools"] = .list(
             weights.sorted { $0.key ?? "" < $1.key ?? "" }.map { name, weight in
                 let share: Setting = "\(max(1, weight / divisor))"
                 return name.map { ["pool": .text($0), "weight": share] } ?? ["status": failureStatus, "weight": share]

@@ -14,7 +14,7 @@ struct GatewayServices {
     private static let resendInterval = Duration.seconds(5)
 
     private let settings: GatewaySettings
-    private let template: ServiceObject?
+    private let templateService: ServiceObject?
     private let namespace: String
     private let templateName: String
     /// The Gateway Services by name.
@@ -26,7 +26,7 @@ struct GatewayServices {
     private(set) var pendingWrites: [IngressReporter.APIWrite] = []
 
     init(_ settings: GatewaySettings, in objects: KubernetesObjects) {
-        (self.settings, template) = (settings, objects.services[settings.service])
+        (self.settings, templateService) = (settings, objects.services[settings.service])
         namespace = String(settings.service.prefix { $0 != "/" })
         templateName = String(settings.service.dropFirst(namespace.count + 1))
         let own = objects.services.values.map(\.metadata).filter {
@@ -34,7 +34,7 @@ struct GatewayServices {
         }
         // If two writers allocated the same port, the older Service keeps it.
         for metadata in own.sorted(by: { $0.creationOrder < $1.creationOrder }) {
-            services[metadata.name] = objects.services[metadata.key]
+            services[metadata.name] = objects.services[metadata.namespacedName]
             for port in services[metadata.name]?.spec.ports ?? [] {
                 guard let number = port.port, let target = port.targetPort, settings.ports.contains(target),
                     allocatedPorts.insert(target).inserted
@@ -47,30 +47,30 @@ struct GatewayServices {
     /// The name of a Gateway's Service.
     ///
     /// It includes a hash of the UID, so other Gateways cannot force a collision.
-    func name(for gateway: ObjectMetadata) -> String {
+    func serviceName(for gateway: ObjectMetadata) -> String {
         let words = "\(templateName)-\(gateway.name)".replacing(".", with: "-").prefix(46)
-        return "\(words)-\(String(HashMixer.hash(gateway.uid ?? gateway.key), radix: 16))"
+        return "\(words)-\(String(HashMixer.hash(gateway.uid ?? gateway.namespacedName), radix: 16))"
     }
 
     /// The current target port for each port of a Gateway.
-    func ports(of gateway: ObjectMetadata) -> [Int: Int] { targetPorts[name(for: gateway)] ?? [:] }
+    func ports(of gateway: ObjectMetadata) -> [Int: Int] { targetPorts[serviceName(for: gateway)] ?? [:] }
 
-    func addresses(of gateway: ObjectMetadata) -> [String] { services[name(for: gateway)]?.addresses ?? [] }
+    func addresses(of gateway: ObjectMetadata) -> [String] { services[serviceName(for: gateway)]?.addresses ?? [] }
 
     /// Reconciles a Gateway's Service with these ports.
     ///
     /// Returns the reason if it is not ready.
     mutating func reconcile(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayError? {
-        guard let template, template.spec.selector != nil else {
+        guard let templateService, templateService.spec.selector != nil else {
             return GatewayError("NoResources", "the Service \(settings.service) is missing or has no selector")
         }
-        let (name, present) = (name(for: gateway), self.ports(of: gateway))
+        let (name, present) = (serviceName(for: gateway), self.ports(of: gateway))
         var wanted: [Int: Int] = [:]
         for port in ports.sorted() { wanted[port] = present[port] ?? allocatePort(for: "\(name) \(port)") }
         guard wanted.count == ports.count else {
             return GatewayError("NoResources", "all \(settings.ports.count) target ports for Gateways are in use")
         }
-        queueServiceWrite(name, wanted, for: gateway, like: template)
+        queueServiceWrite(name, wanted, for: gateway, like: templateService)
         guard ports.allSatisfy({ present[$0] != nil }) else {
             return GatewayError("Pending", "the Service \(namespace)/\(name) is not updated yet")
         }
@@ -80,7 +80,7 @@ struct GatewayServices {
 
     /// Queues the deletion of the Services of all other Gateways.
     mutating func retainServices(only gateways: [ObjectMetadata]) {
-        for name in Set(services.keys).subtracting(gateways.map(name(for:))).sorted() {
+        for name in Set(services.keys).subtracting(gateways.map(serviceName(for:))).sorted() {
             let path = "\(ServiceObject.path(in: namespace))/\(name)"
             let options = ["preconditions": ["uid": services[name]?.metadata.uid]]
             pendingWrites.append(
@@ -130,7 +130,7 @@ struct GatewayServices {
         // The Service is garbage collected when Apus is uninstalled. An owner must be in the same namespace.
         let owner = ["apiVersion": "v1", "kind": "Service", "name": templateName, "uid": template.metadata.uid]
         var annotations = settings.annotations
-        annotations[ObjectMetadata.apusLabelPrefix + "gateway"] = gateway.key
+        annotations[ObjectMetadata.apusLabelPrefix + "gateway"] = gateway.namespacedName
         var service = ServiceManifest(
             metadata: .init(
                 name: name,

@@ -72,7 +72,7 @@ struct GatewayTranslator: Sendable {
                 || objects.gatewayClasses[gateway.spec.gatewayClassName] == nil
         }
         services.retainServices(only: kept.map(\.metadata))
-        let byKey = Dictionary(gateways.map { ($0.object.metadata.key, $0) }) { first, _ in first }
+        let byKey = Dictionary(gateways.map { ($0.object.metadata.namespacedName, $0) }) { first, _ in first }
         translateRoutes(in: objects, grants, for: byKey, into: &outcome)
         for gateway in gateways {
             outcome.config.fragments.append(gateway.fragment)
@@ -102,7 +102,12 @@ struct GatewayTranslator: Sendable {
             guard reference.isOf(kind: "Secret") else {
                 throw GatewayError("InvalidCertificateRef", "the certificate \(reference.name) is not a Secret")
             }
-            let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: localNamespace)
+            let key = try grants.permittedTargetName(
+                of: reference,
+                to: "Secret",
+                from: Gateway.name,
+                in: localNamespace
+            )
             if let certificate = objects.secrets[key]?.certificate {
                 certificateValidity[certificate] =
                     certificateValidity[certificate] ?? remembered[certificate]
@@ -144,7 +149,9 @@ struct GatewayTranslator: Sendable {
         let all =
             objects.httpRoutes.values.map { (route: ServedRoute($0), status: $0.status) }
             + objects.grpcRoutes.values.map { (route: ServedRoute($0), status: $0.status) }
-        let ages = all.map { ($0.route.metadata.creationTimestamp ?? "", $0.route.metadata.key, $0.route.kind) }
+        let ages = all.map {
+            ($0.route.metadata.creationTimestamp ?? "", $0.route.metadata.namespacedName, $0.route.kind)
+        }
         for index in all.indices.sorted(by: { ages[$0] < ages[$1] }) {
             var route = all[index].route
             guard source.serves(namespace: route.metadata.effectiveNamespace, in: objects) else { continue }
@@ -191,7 +198,9 @@ struct GatewayTranslator: Sendable {
     {
         var parents: [Parent] = []
         for reference in route.spec.parentRefs ?? [] where reference.isOf(kind: Gateway.name, group: GatewayAPI.group) {
-            guard let gateway = gateways[reference.key(from: route.metadata.effectiveNamespace)] else { continue }
+            guard let gateway = gateways[reference.namespacedName(from: route.metadata.effectiveNamespace)] else {
+                continue
+            }
             var parent = Parent(reference: reference, gateway: gateway)
             do throws(GatewayError) {
                 parent.attachments = try gateway.attachments(of: route, by: reference, in: objects)
@@ -214,7 +223,7 @@ struct GatewayTranslator: Sendable {
     {
         let (route, translation) = (translated.route, translated.translation)
         if !route.hostsByPort.isEmpty { outcome.config.fragments.append(translation.fragment) }
-        outcome.config.ports += translation.ports
+        outcome.config.ports += translation.servicePorts
         let unresolved = route.unresolvedReferenceError
         let validationErrors =
             parents.map { (path: "gateway \($0.reference.name)", flaw: $0.rejection) } + [("", unresolved)]

@@ -8,7 +8,7 @@ final class ServedGateway {
         /// The name of the opened listener.
         ///
         /// `template` names the listener that it copies.
-        var listener: String
+        var listenerName: String
         var template: String
         var isSecure: Bool
         /// The port that clients connect to.
@@ -51,12 +51,14 @@ final class ServedGateway {
     }
 
     private func port(of listener: GatewayListener) -> Port? {
-        guard listener.canServe, let template = listener.template, let target = targetPorts[listener.spec.port] else {
+        guard listener.canServe, let template = listener.templateListenerName,
+            let target = targetPorts[listener.spec.port]
+        else {
             return nil
         }
         let name = "gateway.\(target)@\(object.metadata.name).\(object.metadata.effectiveNamespace)"
         return Port(
-            listener: IngressRouteBuilder.truncatedName(name, to: 64),
+            listenerName: IngressRouteBuilder.truncatedName(name, to: 64),
             template: template,
             isSecure: listener.spec.isSecure,
             number: listener.spec.port
@@ -74,15 +76,15 @@ final class ServedGateway {
     {
         guard rejection == nil else { throw GatewayError("NoMatchingParent", "the Gateway is not accepted") }
         var found = Array(listeners.indices)
-        func keep(_ reason: String, _ message: String, _ holds: (Int) -> Bool) throws(GatewayError) {
+        func filterListeners(_ reason: String, _ message: String, _ holds: (Int) -> Bool) throws(GatewayError) {
             found = found.filter(holds)
             if found.isEmpty { throw GatewayError(reason, message) }
         }
-        try keep("NoMatchingParent", "the Gateway has no listener of that name and port") { index in
+        try filterListeners("NoMatchingParent", "the Gateway has no listener of that name and port") { index in
             let spec = listeners[index].spec
             return parent.sectionName ?? spec.name == spec.name && parent.port ?? spec.port == spec.port
         }
-        try keep("NotAllowedByListeners", "no listener allows a \(route.kind) from this namespace") {
+        try filterListeners("NotAllowedByListeners", "no listener allows a \(route.kind) from this namespace") {
             listeners[$0].allows(
                 route.kind,
                 of: route.metadata.effectiveNamespace,
@@ -90,10 +92,10 @@ final class ServedGateway {
                 localNamespace: object.metadata.effectiveNamespace
             )
         }
-        try keep("NoMatchingListenerHostname", "no listener matches the route's hostnames") { index in
+        try filterListeners("NoMatchingListenerHostname", "no listener matches the route's hostnames") { index in
             route.hosts.contains { $0.intersection(with: listeners[index].host) != nil }
         }
-        try keep("HostnameConflict", "a hostname conflicts with an older route of another kind") { index in
+        try filterListeners("HostnameConflict", "a hostname conflicts with an older route of another kind") { index in
             let others = (routeHostsByListener[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
             return !route.hosts.contains { own in
                 !own.matchesAll && others.contains { own.intersection(with: $0) != nil }
@@ -110,7 +112,7 @@ final class ServedGateway {
     private func hosts(of route: ServedRoute, on index: Int) -> [GatewayHost] {
         let own = listeners[index]
         let narrower = listeners.filter {
-            $0.spec.port == own.spec.port && $0.template != nil && !$0.host.covers(own.host)
+            $0.spec.port == own.spec.port && $0.templateListenerName != nil && !$0.host.covers(own.host)
         }
         return route.hosts.compactMap { $0.intersection(with: own.host) }.filter { host in
             !narrower.contains { $0.host.covers(host) }
@@ -139,12 +141,17 @@ final class ServedGateway {
             guard let target = targetPorts[port.number] else { continue }
             let certificates = Self.certificates(of: serving)
             opened.append(
-                DynamicListener(name: port.listener, template: port.template, port: target, certificates: certificates)
+                DynamicListener(
+                    name: port.listenerName,
+                    template: port.template,
+                    port: target,
+                    certificates: certificates
+                )
             )
             let hosts = listeners.filter { $0.spec.port == port.number && $0.isAccepted && !$0.host.matchesAll }
             guard !hosts.isEmpty else { continue }
-            let match: Setting = ["host": .list(hosts.map { .text($0.host.text) })]
-            settings[["listeners", port.listener, "routes"]] = [["match": match, "respond": ["status": 404]]]
+            let match: Setting = ["host": .list(hosts.map { .text($0.host.hostname) })]
+            settings[["listeners", port.listenerName, "routes"]] = [["match": match, "respond": ["status": 404]]]
         }
         var fragment = ConfigurationFragment(
             origin: object.origin,
@@ -166,9 +173,9 @@ final class ServedGateway {
                     // The last certificate without hostnames is the default.
                     all.insert(certificate, at: 0)
                 } else if let index = all.firstIndex(where: { $0.name == certificate.name }) {
-                    all[index].hosts.append(listener.host.text)
+                    all[index].hosts.append(listener.host.hostname)
                 } else {
-                    certificate.hosts = [listener.host.text]
+                    certificate.hosts = [listener.host.hostname]
                     all.append(certificate)
                 }
             }
@@ -195,7 +202,8 @@ final class ServedGateway {
             rejection != nil || refused.isEmpty
             ? StatusCondition("Accepted", unless: rejection)
             : StatusCondition("Accepted", isTrue: refused.count < listeners.count, partial)
-        let invalid = rejection?.message ?? (listeners.contains(where: \.canServe) ? nil : "the Gateway has no valid listener")
+        let invalid =
+            rejection?.message ?? (listeners.contains(where: \.canServe) ? nil : "the Gateway has no valid listener")
         let unusable = invalid.map { GatewayError("Invalid", $0) }
         return GatewayStatus(
             addresses: addresses.prefix(16).map {

@@ -28,7 +28,7 @@ struct ServedRoute: Equatable, Sendable {
     var isGRPC: Bool { kind == GRPCRoute.name }
 
     mutating func resolveBackends(in objects: KubernetesObjects, by grants: ReferenceGrantIndex) {
-        for reference in (spec.rules ?? []).flatMap(\.references) where backends[reference] == nil {
+        for reference in (spec.rules ?? []).flatMap(\.allBackendReferences) where backends[reference] == nil {
             do throws(GatewayError) {
                 let found = try backend(reference, in: objects, by: grants)
                 backends[reference] = .success(found)
@@ -41,7 +41,7 @@ struct ServedRoute: Equatable, Sendable {
     /// The error for the first unresolved reference, if any.
     var unresolvedReferenceError: GatewayError? {
         for rule in spec.rules ?? [] {
-            for reference in rule.references {
+            for reference in rule.allBackendReferences {
                 if case .failure(let validationError)? = backends[reference] { return validationError }
             }
             if rule.allFilters.contains(where: { $0.type == "ExtensionRef" }) {
@@ -57,7 +57,12 @@ struct ServedRoute: Equatable, Sendable {
         guard reference.isOf(kind: "Service") else {
             throw GatewayError("InvalidKind", "the backend \(reference.name) is not a Service")
         }
-        let key = try grants.key(of: reference, to: "Service", from: kind, in: metadata.effectiveNamespace)
+        let key = try grants.permittedTargetName(
+            of: reference,
+            to: "Service",
+            from: kind,
+            in: metadata.effectiveNamespace
+        )
         guard let service = objects.services[key] else {
             throw GatewayError("BackendNotFound", "the Service \(key) does not exist")
         }

@@ -7,7 +7,7 @@ protocol APIObject: Codable, Equatable, Sendable {
     /// The group, version and resource name in API paths, such as `("api/v1", "services")`.
     static var resource: (group: String, name: String) { get }
     /// The key path of the dictionary that caches objects of this kind by `namespace/name`.
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { get }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { get }
 
     var metadata: ObjectMetadata { get }
 
@@ -17,7 +17,7 @@ protocol APIObject: Codable, Equatable, Sendable {
 
 extension APIObject {
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        objects.changes.affectsAll = true
+        objects.changes.requiresFullTranslation = true
     }
 
     /// The API path of the collection, in one namespace or in all.
@@ -28,7 +28,7 @@ extension APIObject {
 
 struct ObjectMetadata: Codable, Equatable, Sendable {
     /// The label by which an EndpointSlice names its Service.
-    static let serviceLabel = "kubernetes.io/service-name"
+    static let serviceNameLabel = "kubernetes.io/service-name"
     /// The prefix of the labels and annotations that Apus writes.
     static let apusLabelPrefix = "apus/"
 
@@ -52,13 +52,13 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     }
 
     /// `NAMESPACE/NAME`, or the name of an object without a namespace.
-    var key: String { namespace.map { "\($0)/\(name)" } ?? name }
+    var namespacedName: String { namespace.map { "\($0)/\(name)" } ?? name }
 
     /// The namespace, or `default` if it is unset.
     var effectiveNamespace: String { namespace ?? "default" }
 
     /// Sorts objects oldest first, with ties broken by `namespace/name`.
-    var creationOrder: (String, String) { (creationTimestamp ?? "", key) }
+    var creationOrder: (String, String) { (creationTimestamp ?? "", namespacedName) }
 
     /// The creation time in Unix seconds.
     ///
@@ -79,7 +79,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
         annotations = all?.filter { IngressAnnotations.isRelevant($0.key) }
         if annotations?.isEmpty == true { annotations = nil }
         labels = try fields.decodeIfPresent([String: String].self, forKey: .labels)?.filter {
-            $0.key == Self.serviceLabel || $0.key.hasPrefix(Self.apusLabelPrefix)
+            $0.key == Self.serviceNameLabel || $0.key.hasPrefix(Self.apusLabelPrefix)
         }
         if labels?.isEmpty == true { labels = nil }
     }
@@ -88,7 +88,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
 /// Object changes that may affect routes, pools or certificates.
 struct ObjectChanges: Equatable, Sendable {
     /// Whether every Ingress and Gateway API object must be translated again.
-    var affectsAll = false
+    var requiresFullTranslation = false
     var affectsGateways = false
     /// The `namespace/name` of each added, updated or deleted Ingress.
     var ingresses: Set<String> = []
@@ -130,18 +130,18 @@ struct KubernetesObjects: Sendable {
 
     /// Stores an object, or removes it if `new` is nil.
     mutating func set<Object: APIObject>(_ new: Object?, at key: String) {
-        let old = self[keyPath: Object.table][key]
+        let old = self[keyPath: Object.cacheKeyPath][key]
         guard old != new else { return }
-        self[keyPath: Object.table][key] = new
+        self[keyPath: Object.cacheKeyPath][key] = new
         Object.recordChange(old, new, in: &self)
     }
 
     /// Replaces all objects of a kind.
     mutating func replace<Object: APIObject>(_ all: [Object]) {
-        var gone = Set(self[keyPath: Object.table].keys)
+        var gone = Set(self[keyPath: Object.cacheKeyPath].keys)
         for object in all {
-            gone.remove(object.metadata.key)
-            set(object, at: object.metadata.key)
+            gone.remove(object.metadata.namespacedName)
+            set(object, at: object.metadata.namespacedName)
         }
         for key in gone { set(Object?.none, at: key) }
     }

@@ -4,7 +4,7 @@ import Base
 /// A Kubernetes Service.
 struct ServiceObject: APIObject {
     static let resource = (group: "api/v1", name: "services")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.services }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.services }
 
     var metadata: ObjectMetadata
     var spec: Spec
@@ -61,8 +61,8 @@ struct ServiceObject: APIObject {
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         guard let metadata = (new ?? old)?.metadata else { return }
-        objects.changedServices.insert(metadata.key)
-        if old?.spec != new?.spec { objects.changes.services.insert(metadata.key) }
+        objects.changedServices.insert(metadata.namespacedName)
+        if old?.spec != new?.spec { objects.changes.services.insert(metadata.namespacedName) }
         if old?.spec != new?.spec || metadata.labels?[GatewayServices.templateLabel] != nil {
             objects.changes.affectsGateways = true
         }
@@ -98,7 +98,7 @@ extension NamedPort {
 
 struct EndpointSlice: APIObject {
     static let resource = (group: "apis/discovery.k8s.io/v1", name: "endpointslices")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.endpointSlices }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.endpointSlices }
 
     var metadata: ObjectMetadata
     var addressType: String
@@ -136,18 +136,18 @@ struct EndpointSlice: APIObject {
     }
 
     /// The `namespace/name` of the Service that owns this EndpointSlice.
-    private var service: String? {
-        metadata.labels?[ObjectMetadata.serviceLabel].map { "\(metadata.namespace ?? "")/\($0)" }
+    private var owningServiceName: String? {
+        metadata.labels?[ObjectMetadata.serviceNameLabel].map { "\(metadata.namespace ?? "")/\($0)" }
     }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if let old, let service = old.service {
-            objects.slicesByService[service]?.remove(old.metadata.key)
+        if let old, let service = old.owningServiceName {
+            objects.slicesByService[service]?.remove(old.metadata.namespacedName)
             if objects.slicesByService[service]?.isEmpty == true { objects.slicesByService[service] = nil }
             objects.changedServices.insert(service)
         }
-        if let new, let service = new.service {
-            objects.slicesByService[service, default: []].insert(new.metadata.key)
+        if let new, let service = new.owningServiceName {
+            objects.slicesByService[service, default: []].insert(new.metadata.namespacedName)
             objects.changedServices.insert(service)
         }
     }
@@ -167,7 +167,7 @@ extension EndpointSlice {
 
 struct Secret: APIObject {
     static let resource = (group: "api/v1", name: "secrets")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.secrets }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.secrets }
 
     var metadata: ObjectMetadata
     /// The Base64 values of certificates, keys and password hashes.
@@ -178,7 +178,7 @@ struct Secret: APIObject {
     private enum CodingKeys: String, CodingKey { case metadata, data }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if let key = (new ?? old)?.metadata.key { objects.changes.secrets.insert(key) }
+        if let key = (new ?? old)?.metadata.namespacedName { objects.changes.secrets.insert(key) }
         objects.changes.affectsGateways = true
     }
 
@@ -192,12 +192,12 @@ struct Secret: APIObject {
         }
     }
 
-    var keys: [String] { data?.keys.sorted() ?? [] }
+    var dataKeys: [String] { data?.keys.sorted() ?? [] }
 
     /// The certificate with no hosts assigned, or nil without `tls.crt` and `tls.key`.
     var certificate: SuppliedCertificate? {
         guard let chain = self["tls.crt"], let key = self["tls.key"], !chain.isEmpty else { return nil }
-        return SuppliedCertificate(name: "secret \(metadata.key)", chain: chain, key: key, hosts: [])
+        return SuppliedCertificate(name: "secret \(metadata.namespacedName)", chain: chain, key: key, hosts: [])
     }
 
     subscript(key: String) -> [UInt8]? { data?[key].flatMap { Base64.decode(Array($0.utf8)) } }
@@ -205,7 +205,7 @@ struct Secret: APIObject {
 
 struct ConfigMap: APIObject {
     static let resource = (group: "api/v1", name: "configmaps")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.configMaps }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.configMaps }
 
     var metadata: ObjectMetadata
     var data: [String: String]?
@@ -215,18 +215,18 @@ struct ConfigMap: APIObject {
 
 struct Namespace: APIObject {
     static let resource = (group: "api/v1", name: "namespaces")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.namespaces }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.namespaces }
 
     var metadata: ObjectMetadata
 
     private enum CodingKeys: String, CodingKey { case metadata }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if let key = (new ?? old)?.metadata.key { objects.changes.namespaces.insert(key) }
+        if let key = (new ?? old)?.metadata.namespacedName { objects.changes.namespaces.insert(key) }
         objects.changes.affectsGateways = true
     }
 
-    private struct Labelled: Decodable {
+    private struct MetadataLabels: Decodable {
         var labels: [String: String]?
 
         private enum CodingKeys: String, CodingKey { case labels }
@@ -236,6 +236,6 @@ struct Namespace: APIObject {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
         // Gateway listeners select namespaces by label.
-        metadata.labels = try fields.decode(Labelled.self, forKey: .metadata).labels
+        metadata.labels = try fields.decode(MetadataLabels.self, forKey: .metadata).labels
     }
 }

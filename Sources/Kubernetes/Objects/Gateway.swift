@@ -3,7 +3,7 @@ enum GatewayClass: GatewayKind {
 
     static let name = "GatewayClass"
     static let resource = (version: "v1", name: "gatewayclasses")
-    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.gatewayClasses }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.gatewayClasses }
 
     struct Spec: Codable, Equatable {
         var controllerName: String
@@ -18,7 +18,7 @@ enum Gateway: GatewayKind {
 
     static let name = "Gateway"
     static let resource = (version: "v1", name: "gateways")
-    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.gateways }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.gateways }
 
     struct Spec: Codable, Equatable {
         var gatewayClassName: String

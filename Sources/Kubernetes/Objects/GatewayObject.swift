@@ -7,7 +7,7 @@ protocol GatewayKind: Sendable {
     static var name: String { get }
     /// The version and resource name in API paths.
     static var resource: (version: String, name: String) { get }
-    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { get }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { get }
 }
 
 enum GatewayAPI {
@@ -19,7 +19,7 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     static var resource: (group: String, name: String) {
         ("apis/\(GatewayAPI.group)/\(Kind.resource.version)", Kind.resource.name)
     }
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { Kind.table }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { Kind.cacheKeyPath }
 
     var metadata: ObjectMetadata
     var spec: Kind.Spec
@@ -30,10 +30,10 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     var version: String?
 
     /// Identifies the object in messages, such as `httproute shop/web`.
-    var origin: String { "\(Kind.name.lowercased()) \(metadata.key)" }
+    var origin: String { "\(Kind.name.lowercased()) \(metadata.namespacedName)" }
 
     private enum CodingKeys: CodingKey { case metadata, spec, status }
-    private struct Versioned: Decodable {
+    private struct VersionMetadata: Decodable {
         var resourceVersion: String?
 
         private enum CodingKeys: String, CodingKey { case resourceVersion }
@@ -42,7 +42,7 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
-        version = try fields.decode(Versioned.self, forKey: .metadata).resourceVersion
+        version = try fields.decode(VersionMetadata.self, forKey: .metadata).resourceVersion
         spec = try fields.decode(Kind.Spec.self, forKey: .spec)
         status = try fields.decodeIfPresent(Kind.Status.self, forKey: .status)
     }
@@ -70,7 +70,7 @@ struct ObjectReference: Codable, Hashable, Sendable {
     func isOf(kind: String, group: String = "") -> Bool { self.kind ?? kind == kind && self.group ?? group == group }
 
     /// The target's `NAMESPACE/NAME`, defaulting to the namespace of the referring object.
-    func key(from localNamespace: String) -> String { "\(namespace ?? localNamespace)/\(name)" }
+    func namespacedName(from localNamespace: String) -> String { "\(namespace ?? localNamespace)/\(name)" }
 }
 
 /// The reason and message of a failed status condition.

@@ -5,7 +5,7 @@ protocol GatewayAPIStatus: Codable, Equatable, Sendable {
     /// Merges this status into the current one.
     ///
     /// Returns nil if nothing changes.
-    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self?
+    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self?
 }
 
 struct StatusCondition: Codable, Equatable, Sendable {
@@ -31,17 +31,19 @@ struct StatusCondition: Codable, Equatable, Sendable {
 }
 
 /// The controller name, observed generation and time to record in conditions.
-struct StatusStamp {
+struct StatusUpdateContext {
     var controller: String
     var generation: Int?
     /// The time in RFC 3339 format.
     var time: String
 
     /// The conditions that Apus writes; it leaves all others as they are.
-    private static let managedTypes = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"]
+    private static let managedConditionTypes = [
+        "Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid",
+    ]
 
     /// Replaces the current conditions, keeping the transition time of those whose status is unchanged.
-    func conditions(_ wanted: [StatusCondition], replacing current: [StatusCondition]?) -> [StatusCondition] {
+    func mergedConditions(_ wanted: [StatusCondition], replacing current: [StatusCondition]?) -> [StatusCondition] {
         let own = wanted.map { condition in
             var condition = condition
             let same = current?.first { $0.type == condition.type && $0.status == condition.status }
@@ -51,8 +53,8 @@ struct StatusStamp {
             return condition
         }
         guard let current else { return own }
-        let isUpToDate = current.filter { Self.managedTypes.contains($0.type) } == own
-        return isUpToDate ? current : own + current.filter { !Self.managedTypes.contains($0.type) }
+        let isUpToDate = current.filter { Self.managedConditionTypes.contains($0.type) } == own
+        return isUpToDate ? current : own + current.filter { !Self.managedConditionTypes.contains($0.type) }
     }
 }
 
@@ -68,9 +70,9 @@ struct GatewayClassStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case name }
     }
 
-    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
+    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self? {
         var next = self
-        next.conditions = stamp.conditions(conditions ?? [], replacing: current?.conditions)
+        next.conditions = stamp.mergedConditions(conditions ?? [], replacing: current?.conditions)
         // Older Gateway API CRDs discard `supportedFeatures`, so its absence does not count as a change.
         let hasFeatures = current?.supportedFeatures ?? supportedFeatures == supportedFeatures
         return next.conditions == current?.conditions && hasFeatures ? nil : next
@@ -100,13 +102,13 @@ struct GatewayStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case name, supportedKinds, attachedRoutes, conditions }
     }
 
-    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
+    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self? {
         var next = self
-        next.conditions = stamp.conditions(conditions ?? [], replacing: current?.conditions)
+        next.conditions = stamp.mergedConditions(conditions ?? [], replacing: current?.conditions)
         next.listeners = listeners?.map { listener in
             var listener = listener
             let known = current?.listeners?.first { $0.name == listener.name }
-            listener.conditions = stamp.conditions(listener.conditions, replacing: known?.conditions)
+            listener.conditions = stamp.mergedConditions(listener.conditions, replacing: known?.conditions)
             return listener
         }
         return next == current ? nil : next
@@ -126,13 +128,13 @@ struct RouteStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case parentRef, controllerName, conditions }
     }
 
-    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
+    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self? {
         let all = current?.parents ?? []
         let known = all.filter { $0.controllerName == stamp.controller }
         let own = parents.map { parent in
             var parent = parent
             let same = known.first { $0.parentRef == parent.parentRef }
-            parent.conditions = stamp.conditions(parent.conditions ?? [], replacing: same?.conditions)
+            parent.conditions = stamp.mergedConditions(parent.conditions ?? [], replacing: same?.conditions)
             return parent
         }
         return own == known ? nil : Self(parents: all.filter { $0.controllerName != stamp.controller } + own)

@@ -1,6 +1,6 @@
 struct Ingress: APIObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingresses")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingresses }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingresses }
 
     var metadata: ObjectMetadata
     var spec: Spec
@@ -70,11 +70,11 @@ struct Ingress: APIObject {
     }
 
     /// Compares everything except the status, which Apus itself writes.
-    func isSame(as other: Self) -> Bool { metadata == other.metadata && spec == other.spec }
+    func isSameIgnoringStatus(as other: Self) -> Bool { metadata == other.metadata && spec == other.spec }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if let old, let new, old.isSame(as: new) { return }
-        if let key = (new ?? old)?.metadata.key { objects.changes.ingresses.insert(key) }
+        if let old, let new, old.isSameIgnoringStatus(as: new) { return }
+        if let key = (new ?? old)?.metadata.namespacedName { objects.changes.ingresses.insert(key) }
     }
 }
 
@@ -102,7 +102,7 @@ struct LoadBalancerStatus: Codable, Equatable {
 
 struct IngressClass: APIObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingressclasses")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingressClasses }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingressClasses }
     /// A class with this label set to `true` is served only by nodes whose `kubernetes.class` names it.
     static let dedicatedLabel = ObjectMetadata.apusLabelPrefix + "dedicated"
 

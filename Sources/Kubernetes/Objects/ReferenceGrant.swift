@@ -2,7 +2,7 @@
 struct ReferenceGrant: APIObject {
     /// Uses `v1beta1`: Gateway API before 1.5 has no `v1`, and later releases serve both.
     static let resource = (group: "apis/\(GatewayAPI.group)/v1beta1", name: "referencegrants")
-    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.referenceGrants }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.referenceGrants }
 
     var metadata: ObjectMetadata
     var spec: Spec
@@ -43,23 +43,28 @@ struct ReferenceGrant: APIObject {
 /// Checks references to Secrets and Services against ReferenceGrants.
 struct ReferenceGrantIndex {
     /// The grants by namespace.
-    private let grants: [String?: [ReferenceGrant]]
+    private let grantsByNamespace: [String?: [ReferenceGrant]]
 
     init(_ objects: KubernetesObjects) {
-        grants = Dictionary(grouping: objects.referenceGrants.values, by: \.metadata.namespace)
+        grantsByNamespace = Dictionary(grouping: objects.referenceGrants.values, by: \.metadata.namespace)
     }
 
     /// The `namespace/name` of the referenced Secret or Service, which need not exist.
     ///
     /// Throws if the reference is not permitted.
-    func key(of reference: ObjectReference, to kind: String, from referrerKind: String, in localNamespace: String)
+    func permittedTargetName(
+        of reference: ObjectReference,
+        to kind: String,
+        from referrerKind: String,
+        in localNamespace: String
+    )
         throws(GatewayError)
         -> String
     {
-        let key = reference.key(from: localNamespace)
+        let key = reference.namespacedName(from: localNamespace)
         guard let namespace = reference.namespace, namespace != localNamespace else { return key }
         let referrer = ReferenceGrant.Referrer(group: GatewayAPI.group, kind: referrerKind, namespace: localNamespace)
-        let isGranted = grants[namespace]?.contains { grant in
+        let isGranted = grantsByNamespace[namespace]?.contains { grant in
             grant.spec.from.contains(referrer)
                 && grant.spec.to.contains {
                     $0.group.isEmpty && $0.kind == kind && $0.name ?? reference.name == reference.name

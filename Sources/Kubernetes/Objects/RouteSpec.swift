@@ -4,7 +4,7 @@ enum HTTPRoute: GatewayKind {
 
     static let name = "HTTPRoute"
     static let resource = (version: "v1", name: "httproutes")
-    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.httpRoutes }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.httpRoutes }
 }
 
 enum GRPCRoute: GatewayKind {
@@ -13,7 +13,7 @@ enum GRPCRoute: GatewayKind {
 
     static let name = "GRPCRoute"
     static let resource = (version: "v1", name: "grpcroutes")
-    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
+    static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
 }
 
 /// The spec of an HTTPRoute or GRPCRoute.
@@ -188,7 +188,7 @@ extension RouteSpec.Rule {
     var allFilters: [RouteSpec.Filter] { (filters ?? []) + (backendRefs ?? []).flatMap { $0.filters ?? [] } }
 
     /// All backend references, including mirrors.
-    var references: [ObjectReference] {
+    var allBackendReferences: [ObjectReference] {
         (backendRefs ?? []).map(\.reference) + allFilters.compactMap(\.requestMirror?.backendRef)
     }
 }

@@ -8,19 +8,26 @@ struct ServicePort: Hashable, Sendable {
     /// Whether the cluster IP is the only backend, as service meshes require.
     var usesClusterIP = false
     /// The `namespace/name` of a fallback Service, whose first port is used while the primary Service has no endpoints.
-    var fallback: String?
+    var fallbackService: String?
 
     /// The `namespace/name` of the Service and of its fallback, if any.
-    var services: [String] { fallback.map { [service, $0] } ?? [service] }
+    var services: [String] { fallbackService.map { [service, $0] } ?? [service] }
 
     /// The name under which this port's endpoints are supplied to service discovery.
-    var name: String { "\(service):\(port.text)\(usesClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
+    var backendListName: String {
+        "\(service):\(port.text)\(usesClusterIP ? " itself" : "")\(fallbackService.map { " or \($0)" } ?? "")"
+    }
 
     /// The current backends, or the fallback's if there are none.
     func backends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
         let own = primaryBackends(in: objects, by: source)
-        guard own.isEmpty, let fallback, let first = objects.services[fallback]?.spec.ports?.first else { return own }
-        return ServicePort(service: fallback, port: .init(number: first.port)).primaryBackends(in: objects, by: source)
+        guard own.isEmpty, let fallbackService, let first = objects.services[fallbackService]?.spec.ports?.first else {
+            return own
+        }
+        return ServicePort(service: fallbackService, port: .init(number: first.port)).primaryBackends(
+            in: objects,
+            by: source
+        )
     }
 
     /// The Service's backends, or none if the Service or port is missing.

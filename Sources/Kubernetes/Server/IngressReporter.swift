@@ -16,9 +16,9 @@ struct IngressReporter {
     /// The resend interval for statuses.
     ///
     /// It is long, so that a conflict with another controller flaps slowly.
-    static let statusInterval = Duration.seconds(60)
+    static let statusResendInterval = Duration.seconds(60)
     /// Events are resent because the API server expires them after an hour.
-    private static let eventInterval = Duration.seconds(1_200)
+    private static let eventResendInterval = Duration.seconds(1_200)
     static let retryInterval = Duration.seconds(15)
 
     private let source: KubernetesSource
@@ -41,11 +41,12 @@ struct IngressReporter {
         let now = ContinuousClock.now
         nextSendTimes = nextSendTimes.filter { $0.value > now }
         let addresses = self.addresses(in: objects)
-        let statuses = addresses.isEmpty ? [] : served.compactMap { Self.status(of: objects.ingresses[$0], addresses) }
-        let time = Self.time
+        let statuses =
+            addresses.isEmpty ? [] : served.compactMap { Self.statusWrite(of: objects.ingresses[$0], addresses) }
+        let time = Self.currentTimestamp
         let others = writes.compactMap { $0.apiWrite(in: objects, at: time) }
         var ids: Set<String> = []
-        return (statuses + others + diagnostics.compactMap { event(of: $0, in: objects) }).filter {
+        return (statuses + others + diagnostics.compactMap { eventWrite(of: $0, in: objects) }).filter {
             nextSendTimes[$0.id] == nil && ids.insert($0.id).inserted
         }
     }
@@ -65,7 +66,7 @@ struct IngressReporter {
     }
 
     /// The current time in RFC 3339 format.
-    private static var time: String { WallClock.now.timestamp + "Z" }
+    private static var currentTimestamp: String { WallClock.now.timestamp + "Z" }
 
     // MARK: Status
 
@@ -74,15 +75,15 @@ struct IngressReporter {
         return Set(texts).sorted().map { IPAddress($0) == nil ? .init(hostname: $0) : .init(ip: $0) }
     }
 
-    private static func status(of ingress: Ingress?, _ addresses: [LoadBalancerStatus.Address]) -> APIWrite? {
+    private static func statusWrite(of ingress: Ingress?, _ addresses: [LoadBalancerStatus.Address]) -> APIWrite? {
         guard let ingress, ingress.status?.addresses != addresses else { return nil }
         let texts = addresses.compactMap { $0.ip ?? $0.hostname }
         return APIWrite(
-            id: "\(ingress.metadata.uid ?? ingress.metadata.key) \(texts.joined(separator: " "))",
+            id: "\(ingress.metadata.uid ?? ingress.metadata.namespacedName) \(texts.joined(separator: " "))",
             method: "PATCH",
             path: "\(Ingress.path(in: ingress.metadata.namespace))/\(ingress.metadata.name)/status",
             body: ["status": LoadBalancerStatus(loadBalancer: .init(ingress: addresses))],
-            resendInterval: statusInterval
+            resendInterval: statusResendInterval
         )
     }
 
@@ -105,7 +106,7 @@ struct IngressReporter {
     }
 
     /// Looks up the Kubernetes object that a diagnostic's origin refers to, with its API group and kind.
-    private static func object(_ origin: String, in objects: KubernetesObjects) -> (
+    private static func involvedObject(_ origin: String, in objects: KubernetesObjects) -> (
         ObjectMetadata?, version: String, kind: String
     ) {
         let (key, version) = (String(origin.drop { $0 != " " }.dropFirst()), "\(GatewayAPI.group)/v1")
@@ -119,14 +120,14 @@ struct IngressReporter {
         }
     }
 
-    private func event(of diagnostic: FragmentError, in objects: KubernetesObjects) -> APIWrite? {
-        let (object, version, kind) = Self.object(diagnostic.origin, in: objects)
+    private func eventWrite(of diagnostic: FragmentError, in objects: KubernetesObjects) -> APIWrite? {
+        let (object, version, kind) = Self.involvedObject(diagnostic.origin, in: objects)
         guard let object, let namespace = object.namespace else { return nil }
         let message = diagnostic.userMessage
         // All members use the same name, so the API server stores the event once.
-        let name = "apus.\(String(HashMixer.hash("\(object.uid ?? object.key) \(message)"), radix: 16))"
+        let name = "apus.\(String(HashMixer.hash("\(object.uid ?? object.namespacedName) \(message)"), radix: 16))"
         guard nextSendTimes[name] == nil else { return nil }
-        let now = Self.time
+        let now = Self.currentTimestamp
         let event = Event(
             metadata: ["name": name],
             involvedObject: [
@@ -139,7 +140,7 @@ struct IngressReporter {
             lastTimestamp: now
         )
         let path = "/api/v1/namespaces/\(namespace)/events"
-        return APIWrite(id: name, method: "POST", path: path, body: event, resendInterval: Self.eventInterval)
+        return APIWrite(id: name, method: "POST", path: path, body: event, resendInterval: Self.eventResendInterval)
     }
 }
 

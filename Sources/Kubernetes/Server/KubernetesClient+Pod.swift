@@ -2,14 +2,14 @@ import Base
 
 /// Requests that an Apus pod makes before its node starts.
 extension KubernetesClient {
-    private struct KeySecret: Codable {
-        var metadata: Version
+    private struct ClusterKeySecret: Codable {
+        var metadata: VersionMetadata
         var data: [String: String]?
 
         private enum CodingKeys: String, CodingKey { case metadata, data }
     }
 
-    private struct Version: Codable {
+    private struct VersionMetadata: Codable {
         var resourceVersion: String
 
         private enum CodingKeys: String, CodingKey { case resourceVersion }
@@ -23,7 +23,7 @@ extension KubernetesClient {
     {
         let (path, entry) = ("\(Secret.path(in: namespace))/\(name)", "cluster.key")
         for _ in 0..<3 {
-            var secret: KeySecret = try await get(path)
+            var secret: ClusterKeySecret = try await get(path)
             if let keys = secret.data?[entry].flatMap({ Base64.decode(Array($0.utf8)) }), !keys.isEmpty { return keys }
             secret.data = [entry: Base64.text(of: Array("\(newKey)\n".utf8))]
             do throws(APIFailure) {
@@ -38,13 +38,13 @@ extension KubernetesClient {
 
     /// The zone label of a Kubernetes Node, if any.
     package func zone(ofNode name: String) async throws(APIFailure) -> String? {
-        struct Labelled: Decodable {
+        struct MetadataLabels: Decodable {
             var labels: [String: String]?
 
             private enum CodingKeys: String, CodingKey { case labels }
         }
         struct Node: Decodable {
-            var metadata: Labelled
+            var metadata: MetadataLabels
 
             private enum CodingKeys: String, CodingKey { case metadata }
         }

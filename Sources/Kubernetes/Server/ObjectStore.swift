@@ -6,11 +6,11 @@ final class ObjectStore: Sendable {
         /// Whether this resource kind was ever loaded, from the API server or from another cluster member.
         var wasSynced = false
         /// Whether the objects were copied from another member.
-        var isCopied = false
+        var isCopiedFromMember = false
         /// The reason why the watch is failing, if any.
         var watchError: String?
         /// The error if an optional kind is not installed or is forbidden.
-        var rejection: APIFailure?
+        var unavailableError: APIFailure?
     }
 
     private let state = Mutex<(objects: KubernetesObjects, kinds: [String: SyncState])>((KubernetesObjects(), [:]))
@@ -27,9 +27,9 @@ final class ObjectStore: Sendable {
     func replace<Object: APIObject>(_ all: [Object], isFromServer: Bool) {
         state.withLock { state in
             var kind = state.kinds[Object.resource.name] ?? SyncState()
-            guard isFromServer || !kind.wasSynced || kind.isCopied || kind.watchError != nil else { return }
-            (kind.wasSynced, kind.isCopied) = (true, !isFromServer)
-            if isFromServer { (kind.watchError, kind.rejection) = (nil, nil) }
+            guard isFromServer || !kind.wasSynced || kind.isCopiedFromMember || kind.watchError != nil else { return }
+            (kind.wasSynced, kind.isCopiedFromMember) = (true, !isFromServer)
+            if isFromServer { (kind.watchError, kind.unavailableError) = (nil, nil) }
             state.kinds[Object.resource.name] = kind
             state.objects.replace(all)
         }
@@ -43,13 +43,13 @@ final class ObjectStore: Sendable {
     ///
     /// Cached objects are kept, because a starting server may reject it briefly.
     func record(rejection: APIFailure, of kind: String) {
-        state.withLock { $0.kinds[kind] = SyncState(wasSynced: true, rejection: rejection) }
+        state.withLock { $0.kinds[kind] = SyncState(wasSynced: true, unavailableError: rejection) }
     }
 
     /// The errors of unavailable optional kinds, by kind.
-    var unavailableKindErrors: [String: APIFailure] { state.withLock { $0.kinds.compactMapValues(\.rejection) } }
+    var unavailableKindErrors: [String: APIFailure] { state.withLock { $0.kinds.compactMapValues(\.unavailableError) } }
 
-    func isCopied(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.isCopied == true } }
+    func isCopiedFromMember(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.isCopiedFromMember == true } }
 
     func hasWatchError(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.watchError != nil } }
 
@@ -59,9 +59,11 @@ final class ObjectStore: Sendable {
     }
 
     /// Whether all these kinds are in sync through a working watch on the API server.
-    func isLive(_ kinds: [String]) -> Bool {
+    func hasLiveWatches(_ kinds: [String]) -> Bool {
         state.withLock { state in
-            kinds.allSatisfy { state.kinds[$0].map { $0.wasSynced && !$0.isCopied && $0.watchError == nil } ?? false }
+            kinds.allSatisfy {
+                state.kinds[$0].map { $0.wasSynced && !$0.isCopiedFromMember && $0.watchError == nil } ?? false
+            }
         }
     }
 

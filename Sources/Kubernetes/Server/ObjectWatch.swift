@@ -28,7 +28,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
     /// The target size in bytes of a page of objects sent to another cluster member.
     ///
     /// Gossip carries up to 4 MiB.
-    private static var pageSize: Int { 256 << 10 }
+    private static var memberPageBytes: Int { 256 << 10 }
     /// The maximum delay before a failed list or watch is retried.
     private static var maxBackoff: Duration { .seconds(8) }
 
@@ -50,7 +50,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
 
     private struct List: Decodable {
         var metadata: ListMeta
-        var items: [Item]?
+        var items: [LenientItem]?
 
         private enum CodingKeys: String, CodingKey { case metadata, items }
     }
@@ -63,7 +63,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
     }
 
     /// Decodes leniently, so that one invalid object does not fail the list.
-    private struct Item: Decodable {
+    private struct LenientItem: Decodable {
         var object: Object?
 
         init(from decoder: any Decoder) { object = try? Object(from: decoder) }
@@ -71,17 +71,19 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
 
     func list(from server: KubernetesClient) async throws(APIFailure) -> String? {
         do throws(APIFailure) {
-            return try await readAll(from: server)
+            return try await listAllPages(from: server)
         } catch {
-            guard isRejection(error) else { throw error }
+            guard isOptionalKindUnavailable(error) else { throw error }
             store.record(rejection: error, of: name)
             return nil
         }
     }
 
-    private func isRejection(_ failure: APIFailure) -> Bool { isOptional && [403, 404].contains(failure.status) }
+    private func isOptionalKindUnavailable(_ failure: APIFailure) -> Bool {
+        isOptional && [403, 404].contains(failure.status)
+    }
 
-    private func readAll(from server: KubernetesClient) async throws(APIFailure) -> String {
+    private func listAllPages(from server: KubernetesClient) async throws(APIFailure) -> String {
         var (objects, position) = ([Object](), ListMeta())
         repeat {
             let rest = position.continue.map { "&continue=\(PercentEncoding.encode($0))" } ?? ""
@@ -103,9 +105,9 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
             do throws(APIFailure) {
                 // Relist if the objects were copied from another member: resuming the watch would overwrite them with
                 // older changes.
-                if version == nil || store.isCopied(name) { version = try await list(from: server) }
+                if version == nil || store.isCopiedFromMember(name) { version = try await list(from: server) }
                 if version != nil { try await watch(server, from: &version) }
-            } catch let failure where isRejection(failure) {
+            } catch let failure where isOptionalKindUnavailable(failure) {
                 version = nil
                 store.record(rejection: failure, of: name)
             } catch {
@@ -142,7 +144,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         var status: APIStatus?
 
         private enum CodingKeys: CodingKey { case type, object }
-        private struct Versioned: Decodable {
+        private struct ObjectWithVersion: Decodable {
             var metadata: ListMeta
 
             private enum CodingKeys: String, CodingKey { case metadata }
@@ -152,7 +154,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
             let fields = try decoder.container(keyedBy: CodingKeys.self)
             type = try fields.decode(String.self, forKey: .type)
             if type == "ERROR" { status = try fields.decode(APIStatus.self, forKey: .object) }
-            version = try? fields.decode(Versioned.self, forKey: .object).metadata.resourceVersion
+            version = try? fields.decode(ObjectWithVersion.self, forKey: .object).metadata.resourceVersion
             object = try? fields.decode(Object.self, forKey: .object)
         }
     }
@@ -201,7 +203,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
                 )
             }
             if let object = event.object, event.type != "BOOKMARK" {
-                store.update { $0.set(event.type == "DELETED" ? nil : object, at: object.metadata.key) }
+                store.update { $0.set(event.type == "DELETED" ? nil : object, at: object.metadata.namespacedName) }
             }
             return nil
         }
@@ -213,9 +215,9 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
     ///
     /// An empty page marks the end.
     func encodePage(after key: String) -> [UInt8]? {
-        let table = store.objects[keyPath: Object.table]
+        let table = store.objects[keyPath: Object.cacheKeyPath]
         var page = Array("[".utf8)
-        for key in table.keys.filter({ $0 > key }).sorted() where page.count < Self.pageSize {
+        for key in table.keys.filter({ $0 > key }).sorted() where page.count < Self.memberPageBytes {
             guard let json = try? JSONEncoder().encode(table[key]) else { return nil }
             page += (page.count > 1 ? Array(",".utf8) : []) + json
         }
@@ -224,7 +226,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
 
     func copyFromMember(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool {
         var objects: [Object] = []
-        while let bytes = await fetchPage(objects.last?.metadata.key ?? ""),
+        while let bytes = await fetchPage(objects.last?.metadata.namespacedName ?? ""),
             let page = try? JSONDecoder().decode([Object].self, from: Data(bytes))
         {
             objects += page

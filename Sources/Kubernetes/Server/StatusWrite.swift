@@ -28,8 +28,8 @@ struct StatusWrite<Kind: GatewayKind>: PendingWrite {
     }
 
     func apiWrite(in objects: KubernetesObjects, at time: String) -> IngressReporter.APIWrite? {
-        let stamp = StatusStamp(controller: controller, generation: metadata.generation, time: time)
-        guard let object = objects[keyPath: Kind.table][metadata.key], object.metadata == metadata,
+        let stamp = StatusUpdateContext(controller: controller, generation: metadata.generation, time: time)
+        guard let object = objects[keyPath: Kind.cacheKeyPath][metadata.namespacedName], object.metadata == metadata,
             let version = object.version, let next = status.replacing(object.status, with: stamp)
         else { return nil }
         return IngressReporter.APIWrite(
@@ -38,7 +38,7 @@ struct StatusWrite<Kind: GatewayKind>: PendingWrite {
             path: "\(GatewayObject<Kind>.path(in: metadata.namespace))/\(metadata.name)/status",
             // The resourceVersion makes the patch fail if another controller has written since.
             body: Patch(metadata: ["resourceVersion": version], status: next),
-            resendInterval: IngressReporter.statusInterval
+            resendInterval: IngressReporter.statusResendInterval
         )
     }
 }

@@ -4,25 +4,25 @@ import Base
 /// Parses the ingress-nginx annotations of one Ingress and collects errors and warnings.
 final class IngressAnnotations {
     static let prefix = "nginx.ingress.kubernetes.io/"
-    static let classKey = "kubernetes.io/ingress.class"
+    static let ingressClassAnnotation = "kubernetes.io/ingress.class"
     /// Prefixes of similar annotations that ingress-nginx does not read.
     private static let otherControllerPrefixes = ["ingress.kubernetes.io/", "nginx.org/"]
 
     private let origin: String
     private let valuesByKey: [String: String]
     /// Defaults from the ConfigMap.
-    private let defaults: [String: String]
+    private let configMapDefaults: [String: String]
     private(set) var diagnostics: [FragmentError] = []
     /// Whether all routes are disabled because an access rule cannot be applied.
-    private(set) var isDisabled = false
+    private(set) var routesAreDisabled = false
 
-    init(_ valuesByKey: [String: String], of origin: String, defaults: [String: String]) {
-        (self.valuesByKey, self.origin, self.defaults) = (valuesByKey, origin, defaults)
+    init(_ valuesByKey: [String: String], of origin: String, configMapDefaults: [String: String]) {
+        (self.valuesByKey, self.origin, self.configMapDefaults) = (valuesByKey, origin, configMapDefaults)
     }
 
     /// Whether an annotation is relevant to an Ingress controller.
     static func isRelevant(_ key: String) -> Bool {
-        key == classKey || key.hasPrefix(prefix) || otherControllerPrefixes.contains(where: key.hasPrefix)
+        key == ingressClassAnnotation || key.hasPrefix(prefix) || otherControllerPrefixes.contains(where: key.hasPrefix)
             || key.hasPrefix("cert-manager.io/") || key == "kubernetes.io/tls-acme"
     }
 
@@ -33,7 +33,7 @@ final class IngressAnnotations {
         (valuesByKey[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    subscript(name: String) -> String? { explicitValue(name) ?? defaults[name] }
+    subscript(name: String) -> String? { explicitValue(name) ?? configMapDefaults[name] }
 
     /// Parses a boolean like Go's `strconv.ParseBool`.
     static func bool(_ text: String?) -> Bool? {
@@ -74,7 +74,7 @@ final class IngressAnnotations {
 
     /// Reports an access rule that cannot be applied, and disables the routes.
     func failClosed(_ subject: String, _ message: String) {
-        isDisabled = true
+        routesAreDisabled = true
         record(subject, "\(message); until then the routes return 503", isWarning: false)
     }
 

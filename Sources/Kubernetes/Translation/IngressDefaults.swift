@@ -55,15 +55,15 @@ struct IngressDefaults: Equatable, Sendable {
     private static func isAccessRestriction(_ key: String, _ value: String) -> Bool {
         guard !value.trimmed.isEmpty, IngressAnnotations.bool(value) != false else { return false }
         return key.hasSuffix("-snippet") && !unsupportedAccessKeys.contains(key)
-            ? NginxFragment.snippet(value)?.restrictsAccess ?? true : unsupportedAccessKeys.contains(key)
+            ? NginxFragment.translateSnippet(value)?.restrictsAccess ?? true : unsupportedAccessKeys.contains(key)
     }
 
     /// The listener settings from a ConfigMap, with its errors and warnings.
     static func fragment(of map: ConfigMap, listeners: [String]) -> (
         part: ConfigurationFragment, faults: [FragmentError]
     ) {
-        let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
-        let reader = IngressAnnotations([:], of: origin, defaults: data)
+        let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.namespacedName)")
+        let reader = IngressAnnotations([:], of: origin, configMapDefaults: data)
         for key in data.keys.sorted()
         where ![annotationDefaultKeys, globalKeys, trustedProxyKeys, ignoredKeys].contains(where: { $0.contains(key) })
         {

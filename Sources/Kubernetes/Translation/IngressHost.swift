@@ -30,7 +30,7 @@ struct IngressHost: Sendable {
         /// The oldest Ingress in the owning namespace that has `tls` for the host.
         var tlsIngress: ServedIngress?
         /// The oldest Ingress in the owning namespace with an unsupported host-wide access restriction.
-        var disabledBy: ServedIngress?
+        var disablingIngress: ServedIngress?
         /// The oldest Ingress in the owning namespace that has a `defaultBackend`.
         var defaultBackendIngress: ServedIngress?
         /// The namespaces whose Ingresses turn the host's paths into regexes.
@@ -42,13 +42,13 @@ struct IngressHost: Sendable {
         /// It omits everything else, so that a change retranslates few Ingresses.
         func hostInfo(for served: ServedIngress, hasTLS: Bool) -> IngressHostInfo {
             IngressHostInfo(
-                isOldest: firstClaim?.served.key == served.key,
-                tlsOwner: hasTLS && ownerNamespace != served.namespace ? ownerNamespace : nil,
-                isSecured: tlsIngress != nil,
-                hasCertificate: tlsIngress?.key == served.key,
-                disabledBy: disabledBy?.key,
-                hasFallback: defaultBackendIngress != nil,
-                isFallback: defaultBackendIngress?.key == served.key,
+                isOldest: firstClaim?.served.namespacedName == served.namespacedName,
+                tlsOwnerNamespace: hasTLS && ownerNamespace != served.namespace ? ownerNamespace : nil,
+                hostHasTLS: tlsIngress != nil,
+                providesCertificate: tlsIngress?.namespacedName == served.namespacedName,
+                disablingIngress: disablingIngress?.namespacedName,
+                hostHasDefaultBackend: defaultBackendIngress != nil,
+                providesDefaultBackend: defaultBackendIngress?.namespacedName == served.namespacedName,
                 usesRegex: !regexNamespaces.isEmpty,
                 namespaceUsesRegex: regexNamespaces.contains(served.namespace),
                 hasRootPath: hasRootPath
@@ -82,7 +82,9 @@ struct IngressHost: Sendable {
             if summary.ownerNamespace == served.namespace {
                 summary.firstClaim = summary.firstClaim ?? claim
                 if claim.hasTLS { summary.tlsIngress = summary.tlsIngress ?? served }
-                if served.disablesHosts { summary.disabledBy = summary.disabledBy ?? served }
+                if served.hasUnsupportedHostRestriction {
+                    summary.disablingIngress = summary.disablingIngress ?? served
+                }
                 if served.hasDefaultBackend { summary.defaultBackendIngress = summary.defaultBackendIngress ?? served }
             } else if isExclusive {
                 continue
@@ -99,17 +101,17 @@ struct IngressHostInfo: Equatable, Sendable {
     /// Whether this Ingress is the oldest on the host.
     var isOldest: Bool
     /// The namespace that claimed the host first, if that overrides this Ingress's `tls`.
-    var tlsOwner: String?
+    var tlsOwnerNamespace: String?
     /// Whether any Ingress configures `tls` for the host.
-    var isSecured: Bool
+    var hostHasTLS: Bool
     /// Whether this Ingress provides the certificate for the host.
-    var hasCertificate: Bool
+    var providesCertificate: Bool
     /// The `namespace/name` of an Ingress whose unsupported host-wide access restriction disables the host.
-    var disabledBy: String?
+    var disablingIngress: String?
     /// Whether any Ingress on the host has a `defaultBackend`.
-    var hasFallback: Bool
+    var hostHasDefaultBackend: Bool
     /// Whether the host uses the `defaultBackend` of this Ingress.
-    var isFallback: Bool
+    var providesDefaultBackend: Bool
     /// Whether any Ingress on the host enables regex paths.
     var usesRegex: Bool
     /// Whether an Ingress on the host in the same namespace enables regex paths.

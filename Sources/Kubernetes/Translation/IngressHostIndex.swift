@@ -17,9 +17,9 @@ struct IngressHostIndex: Sendable {
     private var hosts: [String: IngressHost] = [:]
     /// The primary and canary Ingresses for each path, oldest first.
     private var primariesByPath: [HostPath: [ServedIngress]] = [:]
-    private var canaries: [HostPath: [ServedIngress]] = [:]
+    private var canariesByPath: [HostPath: [ServedIngress]] = [:]
     /// The `namespace/name` of the Ingresses that use each `auth-url`, by the URL's host and then its path and query.
-    private var authURLUsers: [String: [String: Set<String>]] = [:]
+    private var ingressesByAuthURL: [String: [String: Set<String>]] = [:]
     /// The hosts that changed since the last ``recompute()``.
     private var changedHosts: Set<String> = []
 
@@ -35,7 +35,7 @@ struct IngressHostIndex: Sendable {
                 list.insert(served, at: list.partitionPoint { served.isOlder(than: $0) })
             }
             if served.isCanary {
-                insert(&canaries[hostPath, default: []])
+                insert(&canariesByPath[hostPath, default: []])
             } else {
                 insert(&primariesByPath[hostPath, default: []])
             }
@@ -45,7 +45,7 @@ struct IngressHostIndex: Sendable {
             changedHosts.insert(host)
         }
         if let url = authEndpoint(of: served) {
-            authURLUsers[url.host, default: [:]][url.path, default: []].insert(served.key)
+            ingressesByAuthURL[url.host, default: [:]][url.path, default: []].insert(served.namespacedName)
         }
     }
 
@@ -56,28 +56,30 @@ struct IngressHostIndex: Sendable {
                 list?.removeAll { $0 === served }
                 if list?.isEmpty == true { list = nil }
             }
-            if served.isCanary { remove(&canaries[hostPath]) } else { remove(&primariesByPath[hostPath]) }
+            if served.isCanary { remove(&canariesByPath[hostPath]) } else { remove(&primariesByPath[hostPath]) }
         }
         for (host, use) in Self.hostClaims(of: served) {
             hosts[host]?.remove(use)
             changedHosts.insert(host)
         }
         guard let url = authEndpoint(of: served) else { return }
-        authURLUsers[url.host]?[url.path]?.remove(served.key)
-        if authURLUsers[url.host]?[url.path]?.isEmpty == true { authURLUsers[url.host]?[url.path] = nil }
-        if authURLUsers[url.host]?.isEmpty == true { authURLUsers[url.host] = nil }
+        ingressesByAuthURL[url.host]?[url.path]?.remove(served.namespacedName)
+        if ingressesByAuthURL[url.host]?[url.path]?.isEmpty == true { ingressesByAuthURL[url.host]?[url.path] = nil }
+        if ingressesByAuthURL[url.host]?.isEmpty == true { ingressesByAuthURL[url.host] = nil }
     }
 
     /// The `namespace/name` of the Ingress's canaries or primaries, and of Ingresses whose `auth-url` it serves.
     func relatedIngresses(of served: ServedIngress) -> [String] {
         Self.hostPaths(of: served).flatMap { hostPath in
-            let asking = (authURLUsers[hostPath.host] ?? [:]).filter { target, _ in
+            let asking = (ingressesByAuthURL[hostPath.host] ?? [:]).filter { target, _ in
                 guard target.hasPrefix(hostPath.path) else { return false }
                 // Ignore this path if a longer one in the same namespace matches the URL.
                 let longest = longestPath(for: HostPath(host: hostPath.host, path: target), in: served.namespace)
                 return longest?.path.text.count ?? 0 <= hostPath.path.count
             }
-            return ((served.isCanary ? primariesByPath[hostPath] : canaries[hostPath]) ?? []).map(\.key)
+            return ((served.isCanary ? primariesByPath[hostPath] : canariesByPath[hostPath]) ?? []).map(
+                \.namespacedName
+            )
                 + asking.flatMap(\.value)
         }
     }
@@ -110,14 +112,14 @@ struct IngressHostIndex: Sendable {
         let after = host.summary
         guard before != after else { return }
         let hasOtherOwner = before.ownerNamespace != after.ownerNamespace
-        if hasOtherOwner { for keys in (authURLUsers[name] ?? [:]).values { affected.formUnion(keys) } }
+        if hasOtherOwner { for keys in (ingressesByAuthURL[name] ?? [:]).values { affected.formUnion(keys) } }
         for use in host.claims {
             if hasOtherOwner, source.hasExclusiveHosts {
-                affected.formUnion([use.served.key] + relatedIngresses(of: use.served))
+                affected.formUnion([use.served.namespacedName] + relatedIngresses(of: use.served))
             } else if before.hostInfo(for: use.served, hasTLS: use.hasTLS)
                 != after.hostInfo(for: use.served, hasTLS: use.hasTLS)
             {
-                affected.insert(use.served.key)
+                affected.insert(use.served.namespacedName)
             }
         }
     }
@@ -159,18 +161,19 @@ struct IngressHostIndex: Sendable {
             context.hasPrimary = Self.hostPaths(of: served).contains { path(at: $0, in: served.namespace) != nil }
             return context
         }
-        func note(_ host: String) {
+        func addHostInfo(_ host: String) {
             context.hosts[host] = hosts[host]?.summary.hostInfo(for: served, hasTLS: served.tls(for: host) != nil)
         }
         for host in served.hosts {
-            context.deniedHosts[host] = otherOwner(of: host, than: served.namespace)
-            if context.deniedHosts[host] == nil { note(host) }
+            context.ownersOfDeniedHosts[host] = otherOwner(of: host, than: served.namespace)
+            if context.ownersOfDeniedHosts[host] == nil { addHostInfo(host) }
         }
-        for alias in served.extraHosts where hosts[alias]?.summary.firstClaim?.served.key == served.key { note(alias) }
+        for alias in served.extraHosts
+        where hosts[alias]?.summary.firstClaim?.served.namespacedName == served.namespacedName { addHostInfo(alias) }
         var seen: Set<String> = []
-        context.canaries = Self.hostPaths(of: served).filter { context.deniedHosts[$0.host] == nil }
-            .flatMap { canaries[$0] ?? [] }
-            .filter { $0.namespace == served.namespace && seen.insert($0.key).inserted }
+        context.canaries = Self.hostPaths(of: served).filter { context.ownersOfDeniedHosts[$0.host] == nil }
+            .flatMap { canariesByPath[$0] ?? [] }
+            .filter { $0.namespace == served.namespace && seen.insert($0.namespacedName).inserted }
             .sorted { $0.isOlder(than: $1) }
         context.authService = authEndpoint(of: served).flatMap { service(at: $0, for: served) }
         context.hasWildcardRoutes = hasWildcardRoutes
@@ -210,7 +213,7 @@ struct IngressHostIndex: Sendable {
         guard let owner = hosts[url.host]?.summary.ownerNamespace else { return nil }
         // Other namespaces with a path on that host must not be able to hijack authentication.
         let namespace = served.authURL == nil || source.allowsExternalHost(url.host) ? owner : served.namespace
-        guard let (other, path) = longestPath(for: url, in: namespace), other.key != served.key,
+        guard let (other, path) = longestPath(for: url, in: namespace), other.namespacedName != served.namespacedName,
             other.passesRequestsUnchanged, let service = path.backend.service
         else { return nil }
         return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)

@@ -14,7 +14,7 @@ package struct IngressReview {
 
     private var objects = KubernetesObjects()
     /// Skipped Ingresses, with the reason for each.
-    private var skipped: [String: String] = [:]
+    private var skipReasonsByIngress: [String: String] = [:]
 
     package init() {}
 
@@ -23,7 +23,7 @@ package struct IngressReview {
     /// - Returns: One error line per unparsable document.
     package mutating func read(_ bytes: [UInt8], file: String) -> [String] {
         var (errors, lines, start) = ([String](), [Substring](), 0)
-        for (number, line) in (YAMLDocument.text(of: bytes) + "\n---").split(
+        for (number, line) in (YAMLDocument.lenientlyDecodedText(of: bytes) + "\n---").split(
             separator: "\n",
             omittingEmptySubsequences: false
         )
@@ -50,18 +50,19 @@ package struct IngressReview {
         let metadata = document["metadata"]
         let key = "\(metadata?["namespace"]?.text ?? "default")/\(metadata?["name"]?.text ?? "")"
         guard document["apiVersion"]?.text == "networking.k8s.io/v1" else {
-            skipped[key] = "has an unsupported apiVersion; use networking.k8s.io/v1"
+            skipReasonsByIngress[key] = "has an unsupported apiVersion; use networking.k8s.io/v1"
             return
         }
         guard let json = try? JSONEncoder().encode(Manifest(document: document)),
             var ingress = try? JSONDecoder().decode(Ingress.self, from: json)
         else {
-            skipped[key] = "is not a valid Ingress; see kubectl explain ingress"
+            skipReasonsByIngress[key] = "is not a valid Ingress; see kubectl explain ingress"
             return
         }
-        let name = ingress.spec.ingressClassName ?? ingress.metadata.annotations?[IngressAnnotations.classKey]
+        let name =
+            ingress.spec.ingressClassName ?? ingress.metadata.annotations?[IngressAnnotations.ingressClassAnnotation]
         if let name, !name.contains("nginx") {
-            skipped[key] = "has the class \(name), which belongs to another controller"
+            skipReasonsByIngress[key] = "has the class \(name), which belongs to another controller"
             return
         }
         // Treat every nginx class as served.
@@ -81,14 +82,16 @@ package struct IngressReview {
             IngressTranslator(source, resolvesReferences: false, checkRegex: checkRegex), FragmentMerger()
         )
         var outcome = KubernetesTranslation()
-        let (changes, listeners) = (ObjectChanges(affectsAll: true), IngressRouteBuilder.Listener.all(of: file))
+        let (changes, listeners) = (
+            ObjectChanges(requiresFullTranslation: true), IngressRouteBuilder.Listener.all(of: file)
+        )
         translator.translate(objects, after: changes, for: listeners, into: &outcome)
         outcome.sortDiagnostics()
         let diagnostics =
             outcome.state.diagnostics + merger.merge(outcome.state.fragments, to: file, checkRegex: checkRegex).faults
         let byOrigin = Dictionary(grouping: diagnostics, by: \.origin)
         let served = outcome.servedIngressKeys.map { Finding(name: $0, diagnostics: byOrigin["ingress \($0)"] ?? []) }
-        let rest = skipped.map { key, reason in
+        let rest = skipReasonsByIngress.map { key, reason in
             Finding(
                 name: key,
                 diagnostics: [FragmentError(origin: "ingress \(key)", path: "", message: reason, isWarning: true)]
@@ -101,7 +104,7 @@ package struct IngressReview {
 extension IngressRouteBuilder.Listener {
     static func all(of file: Configuration) -> [Self] {
         file.listeners(of: .kubernetes).map {
-            Self(name: $0.name, isSecure: $0.tls != nil, ordersCertificates: $0.tls?.ordersForRouteHosts == true)
+            Self(name: $0.name, isSecure: $0.tls != nil, usesACME: $0.tls?.ordersForRouteHosts == true)
         }
     }
 }

@@ -22,10 +22,10 @@ struct IngressAccess {
     ///
     /// `isACMEChallenge`: ACME challenge paths are exempt from global authentication.
     func routes(_ targets: [Settings], at match: Settings, isACMEChallenge: Bool) -> [Settings] {
-        func rejection(of clients: Setting) -> Settings {
+        func denyRoute(of clients: Setting) -> Settings {
             IngressRouteBuilder.route(match, ["match": ["client": clients], "respond": ["status": 403]])
         }
-        func guarded(by keys: Settings) -> [Settings] {
+        func protectedRoutes(by keys: Settings) -> [Settings] {
             targets.map { target in
                 var route = target
                 guard route["respond"] == nil else { return route }
@@ -35,13 +35,13 @@ struct IngressAccess {
             }
         }
         let auth = isACMEChallenge && isAuthGlobal ? Settings() : auth
-        let rejections = deniedNetworks.isEmpty ? [] : [rejection(of: .list(deniedNetworks))]
-        guard !allowedNetworks.isEmpty else { return rejections + guarded(by: auth) }
+        let rejections = deniedNetworks.isEmpty ? [] : [denyRoute(of: .list(deniedNetworks))]
+        guard !allowedNetworks.isEmpty else { return rejections + protectedRoutes(by: auth) }
         guard satisfiesAny, !auth.isEmpty else {
-            return rejections + [rejection(of: ["not": .list(allowedNetworks)])] + guarded(by: auth)
+            return rejections + [denyRoute(of: ["not": .list(allowedNetworks)])] + protectedRoutes(by: auth)
         }
         let known: Setting = ["match": ["client": .list(allowedNetworks)]]
-        return rejections + guarded(by: known.settings) + guarded(by: auth)
+        return rejections + protectedRoutes(by: known.settings) + protectedRoutes(by: auth)
     }
 }
 
@@ -64,7 +64,7 @@ extension IngressRouteBuilder {
         access.limits = limits
         for name in ["configuration-snippet", "server-snippet"] {
             guard let text = annotations[name] else { continue }
-            guard let snippet = NginxFragment.snippet(text) else {
+            guard let snippet = NginxFragment.translateSnippet(text) else {
                 annotations.failClosed(name, "is not valid nginx syntax; correct or remove the snippet")
                 continue
             }
@@ -93,7 +93,7 @@ extension IngressRouteBuilder {
 
     private func networks(_ name: String) -> [Setting] {
         annotations.list(name).compactMap { text in
-            guard let network = Self.network(text) else {
+            guard let network = Self.normalizedCIDR(text) else {
                 annotations.failClosed(name, "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it")
                 return nil
             }
@@ -102,7 +102,7 @@ extension IngressRouteBuilder {
     }
 
     /// A CIDR with its host bits cleared, or nil if it is invalid.
-    private static func network(_ text: String) -> String? {
+    private static func normalizedCIDR(_ text: String) -> String? {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count <= 2, let address = ScopedAddress(String(parts[0])), address.zone.isEmpty else { return nil }
         let bits = address.bytes.count * 8
@@ -133,7 +133,7 @@ extension IngressRouteBuilder {
         let text = { (key: String) in String(decoding: secrets[name]?[key] ?? [], as: UTF8.self) }
         var users = Settings()
         if annotations["auth-secret-type"] == "auth-map" {
-            for user in secrets[name]?.keys ?? [] { users[[user]] = .text(text(user).trimmed) }
+            for user in secrets[name]?.dataKeys ?? [] { users[[user]] = .text(text(user).trimmed) }
         } else {
             for line in text("auth").split(whereSeparator: \.isNewline).prefix(1_001) where !line.hasPrefix("#") {
                 let fields = line.split(separator: ":").map(\.trimmed)
@@ -165,10 +165,10 @@ extension IngressRouteBuilder {
         }
         var keys = Settings()
         if let service = context.authService {
-            (pools["auth"], ports["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
+            (pools["auth"], servicePortsByPool["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
         } else {
             keys["pool"] = addPool("auth", at: url, isFromOperator: isGlobal)
-            if ports["auth"] == nil { keys["host"] = .text(url.host) }
+            if servicePortsByPool["auth"] == nil { keys["host"] = .text(url.host) }
         }
         guard keys["pool"] != nil else {
             let remedy = "use a Service in this namespace, or ask the operator to add the host to external_hosts"
@@ -212,7 +212,7 @@ extension IngressRouteBuilder {
             limits["client_limit.connections"] = "\(count)"
         }
         for entry in limits.entries where !except.isEmpty { limits[[entry.key, "except"]] = .list(except) }
-        if let global = globalLimit {
+        if let global = globalRateLimit {
             if rates.isEmpty {
                 limits["rate_limit"] = .mapping(global)
             } else {
@@ -226,7 +226,7 @@ extension IngressRouteBuilder {
     }
 
     /// The rate limit from the `global-rate-limit` annotations, which ingress-nginx counted in memcached.
-    private var globalLimit: Settings? {
+    private var globalRateLimit: Settings? {
         guard let count = annotations.integer("global-rate-limit", in: 1...1_000_000) else { return nil }
         let window = annotations["global-rate-limit-window"]?.wholeMatch(of: #/[0-9]{1,5}[smh]/#)
         guard let window else {

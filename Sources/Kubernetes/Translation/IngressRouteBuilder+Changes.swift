@@ -11,7 +11,7 @@ extension IngressRouteBuilder {
 
     /// The settings shared by all proxy routes.
     func proxySettings() -> Settings {
-        checkProtocol()
+        checkBackendProtocol()
         var route = Settings()
         let size = annotations.read("proxy-body-size", expecting: "a size such as 8m, or 0", NginxFragment.parseSize)
         route["limits"] = size.map { ["body_size": $0 == 0 ? "unlimited" : "\($0)B"] } ?? Self.defaultLimits
@@ -112,10 +112,13 @@ extension IngressRouteBuilder {
     func responseHeaders() -> (plain: Setting?, secure: Setting?) {
         var headers = Settings()
         for name in ["configuration-snippet", "server-snippet"] {
-            guard let snippet = annotations[name].flatMap(NginxFragment.snippet) else { continue }
+            guard let snippet = annotations[name].flatMap(NginxFragment.translateSnippet) else { continue }
             headers.addMissingEntries(from: snippet.responseHeaders)
             if !snippet.unsupportedDirectives.isEmpty, !snippet.restrictsAccess {
-                annotations.warn(name, "ignores unsupported directives: \(snippet.unsupportedDirectives.joined(separator: ", "))")
+                annotations.warn(
+                    name,
+                    "ignores unsupported directives: \(snippet.unsupportedDirectives.joined(separator: ", "))"
+                )
             }
         }
         let removed = (headers["remove"]?.elements.compactMap(\.text) ?? []) + annotations.list("hide-headers")

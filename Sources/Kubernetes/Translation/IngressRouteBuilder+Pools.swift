@@ -10,7 +10,11 @@ extension IngressRouteBuilder {
         guard let main = pool(for: path, choosingBy: annotations) else { return [Self.unavailableResponse] }
         let canaries = context.canaries.lazy.compactMap { canary in canary.path(like: path).map { (canary, $0) } }
         guard let (canary, own) = canaries.first else { return [["pool": main]] }
-        let rules = IngressAnnotations(canary.ingress.metadata.annotations ?? [:], of: canary.origin, defaults: [:])
+        let rules = IngressAnnotations(
+            canary.ingress.metadata.annotations ?? [:],
+            of: canary.origin,
+            configMapDefaults: [:]
+        )
         guard let other = pool(for: own, choosingBy: rules, prefix: "canary_") else { return [["pool": main]] }
         var targets: [Setting] = []
         func add(_ matchKey: String, _ name: String, _ value: Setting, _ pool: Setting) {
@@ -56,18 +60,18 @@ extension IngressRouteBuilder {
             return nil
         }
         let name = Self.truncatedName("\(prefix)\(service.name).\(service.port.text)", to: 64)
-        guard ports[name] == nil else { return .text(name) }
+        guard servicePortsByPool[name] == nil else { return .text(name) }
         checkService(service)
         var pool = connectionSettings
         if usesBackendTLS { tlsPools.append(name) }
         pool.addMissingEntries(from: Self.balancingSettings(by: rules))
         pool["sticky"] = stickySetting(by: rules["affinity"] == nil ? annotations : rules, for: service)
         pools[[name]] = .mapping(pool)
-        ports[name] = ServicePort(
+        servicePortsByPool[name] = ServicePort(
             service: "\(served.namespace)/\(service.name)",
             port: service.port,
             usesClusterIP: annotations.bool("service-upstream") == true,
-            fallback: annotations["default-backend"].map { "\(served.namespace)/\($0)" }
+            fallbackService: annotations["default-backend"].map { "\(served.namespace)/\($0)" }
         )
         return .text(name)
     }
@@ -99,7 +103,10 @@ extension IngressRouteBuilder {
         if url.isSecure { pool["tls.verify"] = "false" }
         let allowsOtherNamespace = isFromOperator || isAllowed && url.isInClusterDomain
         if let service = url.service, allowsOtherNamespace || service.namespace == served.namespace {
-            ports[name] = ServicePort(service: "\(service.namespace)/\(service.name)", port: .init(number: url.port))
+            servicePortsByPool[name] = ServicePort(
+                service: "\(service.namespace)/\(service.name)",
+                port: .init(number: url.port)
+            )
         } else if isAllowed, NameSyntax.isDomain(url.host) {
             pool["backends"] = ["\(url.host):\(url.port)"]
         } else {
@@ -138,9 +145,9 @@ extension IngressRouteBuilder {
     private var verifiesBackends: Bool { annotations["proxy-ssl-verify"] == "on" }
 
     /// The client certificate and CAs from `proxy-ssl-secret`, if any.
-    var backendTrust: SuppliedBackendTLS? {
+    var backendTLSCredentials: SuppliedBackendTLS? {
         guard let secret = annotations["proxy-ssl-secret"].flatMap({ context.secrets?[$0] }) else { return nil }
-        var trust = SuppliedBackendTLS(name: "secret \(secret.metadata.key)")
+        var trust = SuppliedBackendTLS(name: "secret \(secret.metadata.namespacedName)")
         trust.certificate = secret.certificate
         if verifiesBackends {
             trust.caCertificates = secret["ca.crt"] ?? []
@@ -150,7 +157,7 @@ extension IngressRouteBuilder {
     }
 
     /// Reports unsupported backend protocols and incomplete backend TLS settings.
-    func checkProtocol() {
+    func checkBackendProtocol() {
         if ["FCGI", "AJP"].contains(backendProtocol) {
             annotations.failClosed("backend-protocol", "only HTTP and gRPC are supported; put a web server in between")
         } else if !usesBackendTLS, !["HTTP", "GRPC"].contains(backendProtocol) {
@@ -163,7 +170,8 @@ extension IngressRouteBuilder {
             return
         }
         if let name = annotations["proxy-ssl-secret"] {
-            guard isInSameNamespace(name, of: "proxy-ssl-secret"), context.secrets != nil, backendTrust == nil else {
+            guard isInSameNamespace(name, of: "proxy-ssl-secret"), context.secrets != nil, backendTLSCredentials == nil
+            else {
                 return
             }
             annotations.failClosed("proxy-ssl-secret", "the Secret is missing; create it")

@@ -9,18 +9,18 @@ final class IngressRouteBuilder {
         var name: String
         var isSecure: Bool
         /// Whether the listener has `tls: auto`.
-        var ordersCertificates = false
+        var usesACME = false
     }
 
     /// The ACME HTTP-01 challenge path, which ingress-nginx does not redirect to HTTPS.
-    static let challengePath = "/.well-known/acme-challenge"
+    static let acmeChallengePath = "/.well-known/acme-challenge"
 
     let context: IngressContext
     let source: KubernetesSource
     let annotations: IngressAnnotations
     var pools = Settings()
     /// The Service port of each pool.
-    var ports: [String: ServicePort] = [:]
+    var servicePortsByPool: [String: ServicePort] = [:]
     /// The pools for the Ingress's paths that use TLS.
     var tlsPools: [String] = []
     private var originalPaths: [String: String] = [:]
@@ -32,7 +32,7 @@ final class IngressRouteBuilder {
         annotations = IngressAnnotations(
             context.served.ingress.metadata.annotations ?? [:],
             of: context.served.origin,
-            defaults: context.defaults.values
+            configMapDefaults: context.defaults.values
         )
     }
 
@@ -53,7 +53,7 @@ final class IngressRouteBuilder {
                 settings[["listeners", listener.name, "routes"]] = .list(own.map(Setting.mapping))
             }
         }
-        if annotations.isDisabled { (pools, ports) = (Settings(), [:]) }
+        if annotations.routesAreDisabled { (pools, servicePortsByPool) = (Settings(), [:]) }
         if !pools.isEmpty { settings["pools"] = .mapping(pools) }
         var fragment = ConfigurationFragment(
             origin: served.origin,
@@ -65,13 +65,19 @@ final class IngressRouteBuilder {
             "\(served.ingress.metadata.name).\(served.namespace)",
             to: 128
         )
-        (fragment.source, fragment.sharesLimits) = (.kubernetes, true)
-        (fragment.backendLists, fragment.originalPaths) = (ports.mapValues(\.name), originalPaths)
-        if let trust = backendTrust {
-            for pool in tlsPools { fragment.backendTrust[pool] = trust }
+        (fragment.source, fragment.sharesLimitsAcrossRoutes) = (.kubernetes, true)
+        (fragment.backendLists, fragment.originalPaths) = (
+            servicePortsByPool.mapValues(\.backendListName), originalPaths
+        )
+        if let trust = backendTLSCredentials {
+            for pool in tlsPools { fragment.backendTLSByPool[pool] = trust }
         }
-        addCertificates(to: &fragment, canOrder: listeners.contains(where: \.ordersCertificates))
-        return TranslatedConfig(fragments: [fragment], diagnostics: annotations.diagnostics, ports: Array(ports.values))
+        addCertificates(to: &fragment, canOrder: listeners.contains(where: \.usesACME))
+        return TranslatedConfig(
+            fragments: [fragment],
+            diagnostics: annotations.diagnostics,
+            ports: Array(servicePortsByPool.values)
+        )
     }
 
     /// Truncates a name to `length` bytes, appending a hash to keep it unique.
@@ -89,11 +95,11 @@ final class IngressRouteBuilder {
     private typealias RouteVariants = (plain: Settings?, secure: Settings?)
 
     private func routes() -> [RouteVariants] {
-        for (host, owner) in context.deniedHosts.sorted(by: { $0.key < $1.key }) {
+        for (host, owner) in context.ownersOfDeniedHosts.sorted(by: { $0.key < $1.key }) {
             let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
             annotations.reportError("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
         }
-        let rules = RouteRules(
+        let rules = SharedRouteSettings(
             access: readAccessRules(),
             forwarding: proxySettings(),
             responseHeaders: responseHeaders()
@@ -104,7 +110,7 @@ final class IngressRouteBuilder {
                 annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
                 continue
             }
-            if let disabledBy = hostInfo.disabledBy, disabledBy != served.key {
+            if let disabledBy = hostInfo.disablingIngress, disabledBy != served.namespacedName {
                 annotations.reportError(
                     "spec.rules",
                     "\(host) returns 503 because a rule of \(disabledBy) cannot be applied"
@@ -126,7 +132,7 @@ final class IngressRouteBuilder {
     }
 
     /// The annotation settings shared by all routes.
-    private struct RouteRules {
+    private struct SharedRouteSettings {
         var access: IngressAccess
         /// The settings for proxy routes.
         var forwarding: Settings
@@ -134,11 +140,16 @@ final class IngressRouteBuilder {
         var responseHeaders: (plain: Setting?, secure: Setting?)
     }
 
-    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: RouteRules) -> [RouteVariants] {
+    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: SharedRouteSettings) -> [RouteVariants]
+    {
         let whole = Self.match(host)
-        func both(_ route: Settings) -> RouteVariants { (route, route) }
+        func forPlainAndTLS(_ route: Settings) -> RouteVariants { (route, route) }
         if host == served.wwwRedirectHost, !served.hosts.contains(host) {
-            return [both(Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]]))]
+            return [
+                forPlainAndTLS(
+                    Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]])
+                )
+            ]
         }
         var routes: [RouteVariants] = []
         if let root = annotations.read("app-root", expecting: "a path", { $0.hasPrefix("/") && $0 != "/" ? $0 : nil }),
@@ -146,26 +157,26 @@ final class IngressRouteBuilder {
         {
             var match = whole
             match["path"] = "/"
-            routes.append(both(Self.route(match, .mapping(target))))
+            routes.append(forPlainAndTLS(Self.route(match, .mapping(target))))
         }
         let named = served.hosts.contains(host) ? host : served.hosts[0]
         var paths = served.paths.filter { $0.host == named }
-        if !hostInfo.hasRootPath, hostInfo.isFallback, let backend = served.ingress.spec.defaultBackend {
+        if !hostInfo.hasRootPath, hostInfo.providesDefaultBackend, let backend = served.ingress.spec.defaultBackend {
             paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
-        } else if !hostInfo.hasRootPath, !hostInfo.hasFallback, hostInfo.isOldest, !host.isEmpty,
+        } else if !hostInfo.hasRootPath, !hostInfo.hostHasDefaultBackend, hostInfo.isOldest, !host.isEmpty,
             context.hasWildcardRoutes
         {
-            routes.append(both(Self.route(whole, ["respond": ["status": 404]])))
+            routes.append(forPlainAndTLS(Self.route(whole, ["respond": ["status": 404]])))
         }
         for path in paths {
             let match = self.match(path, in: whole, hostInfo)
             let isForced = annotations.bool("force-ssl-redirect") == true
-            if isForced || hostInfo.isSecured && annotations.bool("ssl-redirect") != false,
-                !path.text.hasPrefix(Self.challengePath)
+            if isForced || hostInfo.hostHasTLS && annotations.bool("ssl-redirect") != false,
+                !path.text.hasPrefix(Self.acmeChallengePath)
             {
                 routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
             }
-            let isClosed = annotations.isDisabled || hostInfo.disabledBy != nil
+            let isClosed = annotations.routesAreDisabled || hostInfo.disablingIngress != nil
             for route in isClosed
                 ? [Self.route(match, Self.unavailableResponse)] : self.routes(of: path, match, by: rules)
             {
@@ -177,7 +188,7 @@ final class IngressRouteBuilder {
         return routes
     }
 
-    private func routes(of path: ServedIngress.Path, _ match: Settings, by rules: RouteRules) -> [Settings] {
+    private func routes(of path: ServedIngress.Path, _ match: Settings, by rules: SharedRouteSettings) -> [Settings] {
         if let redirect { return [Self.route(match, .mapping(redirect))] }
         var forwarding = rules.forwarding
         forwarding.addMissingEntries(from: rewrite(of: path))
@@ -186,7 +197,7 @@ final class IngressRouteBuilder {
             if route["respond"] == nil { route.addMissingEntries(from: forwarding) }
             return route
         }
-        return rules.access.routes(targets, at: match, isACMEChallenge: path.text.hasPrefix(Self.challengePath))
+        return rules.access.routes(targets, at: match, isACMEChallenge: path.text.hasPrefix(Self.acmeChallengePath))
     }
 
     static let unavailableResponse: Setting = [
@@ -247,11 +258,11 @@ final class IngressRouteBuilder {
         }
         for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
             guard let tls = served.tls(for: host) else { continue }
-            if let owner = hostInfo.tlsOwner {
+            if let owner = hostInfo.tlsOwnerNamespace {
                 annotations.warn("spec.tls", "is not used for \(host), which the namespace \(owner) had first")
                 continue
             }
-            guard hostInfo.hasCertificate, let secrets = context.secrets else { continue }
+            guard hostInfo.providesCertificate, let secrets = context.secrets else { continue }
             if var certificate = tls.secretName.flatMap({ secrets[$0]?.certificate }) {
                 if let index = fragment.certificates.firstIndex(where: { $0.name == certificate.name }) {
                     fragment.certificates[index].hosts.append(host)

@@ -16,10 +16,10 @@ struct IngressTranslator: Sendable {
     private let checkRegex: @Sendable (String) -> String?
     /// The translated Ingresses by `namespace/name`.
     private var translatedIngresses: [String: TranslatedIngress] = [:]
-    private var index = IngressIndex()
+    private var dependencyIndex = IngressDependencyIndex()
     private var listeners: [IngressRouteBuilder.Listener] = []
     private var hostIndex: IngressHostIndex
-    private var operatorContribution = KubernetesTranslation.ContributionRecord()
+    private var globalConfigContribution = KubernetesTranslation.ContributionRecord()
 
     init(
         _ source: KubernetesSource,
@@ -39,37 +39,47 @@ struct IngressTranslator: Sendable {
         for listeners: [IngressRouteBuilder.Listener],
         into translation: inout KubernetesTranslation
     ) {
-        let hadWildcardRoutes = index.hasWildcardRoutes
+        let hadWildcardRoutes = dependencyIndex.hasWildcardRoutes
         self.listeners = listeners
-        if changes.affectsAll {
+        if changes.requiresFullTranslation {
             let defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
             hostIndex = IngressHostIndex(source: source, defaults: defaults)
             for translated in translatedIngresses.values { hostIndex.add(translated.served) }
         }
-        if changes.affectsAll || source.defaultCertificate.map(changes.secrets.contains) == true {
-            let added = operatorFragments(objects)
-            translation.replace(&operatorContribution, by: added, named: "operator", rank: .operators)
+        if changes.requiresFullTranslation || source.defaultCertificate.map(changes.secrets.contains) == true {
+            let added = translateGlobalConfig(objects)
+            translation.replace(&globalConfigContribution, by: added, named: "operator", rank: .operators)
         }
-        var stale = keys(affectedBy: changes, in: objects)
+        var stale = ingressNames(affectedBy: changes, in: objects)
         let versions = stale.flatMap { update($0, from: objects, in: &translation) }
-        if !changes.affectsAll { for served in versions { stale.formUnion(hostIndex.relatedIngresses(of: served)) } }
+        if !changes.requiresFullTranslation {
+            for served in versions { stale.formUnion(hostIndex.relatedIngresses(of: served)) }
+        }
         stale.formUnion(hostIndex.recompute())
-        if index.hasWildcardRoutes != hadWildcardRoutes { stale = Set(translatedIngresses.keys) }
+        if dependencyIndex.hasWildcardRoutes != hadWildcardRoutes { stale = Set(translatedIngresses.keys) }
         for key in stale {
             guard var translated = translatedIngresses[key] else { continue }
-            var context = hostIndex.context(of: translated.served, hasWildcardRoutes: index.hasWildcardRoutes)
+            var context = hostIndex.context(of: translated.served, hasWildcardRoutes: dependencyIndex.hasWildcardRoutes)
             if resolvesReferences { context.resolveReferences(in: objects) }
             let added = translateIngress(of: context)
-            translation.replace(&translated.record, by: added, named: key, rank: .ingress(added.fragments[0].age))
+            translation.replace(
+                &translated.record,
+                by: added,
+                named: key,
+                rank: .ingress(added.fragments[0].ageSortKey)
+            )
             translatedIngresses[key] = translated
         }
     }
 
     /// The `namespace/name` of each Ingress that changed, or whose Services, Secrets or namespace changed.
-    private func keys(affectedBy changes: ObjectChanges, in objects: KubernetesObjects) -> Set<String> {
-        guard !changes.affectsAll else { return Set(objects.ingresses.keys).union(translatedIngresses.keys) }
-        let subjects = changes.services.map(IngressIndex.Dependency.service) + changes.secrets.map { .secret($0) }
-        let keys = changes.ingresses.union(index.keys(of: subjects))
+    private func ingressNames(affectedBy changes: ObjectChanges, in objects: KubernetesObjects) -> Set<String> {
+        guard !changes.requiresFullTranslation else {
+            return Set(objects.ingresses.keys).union(translatedIngresses.keys)
+        }
+        let subjects =
+            changes.services.map(IngressDependencyIndex.Dependency.service) + changes.secrets.map { .secret($0) }
+        let keys = changes.ingresses.union(dependencyIndex.dependentIngresses(of: subjects))
         guard source.namespaceSelector != nil, !changes.namespaces.isEmpty else { return keys }
         return keys.union(
             objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.effectiveNamespace) }.keys
@@ -88,18 +98,18 @@ struct IngressTranslator: Sendable {
     {
         let former = translatedIngresses[key]
         let ingress = objects.ingresses[key].flatMap { source.serves($0, in: objects) ? $0 : nil }
-        if let former, let ingress, former.served.ingress.isSame(as: ingress) { return [former.served] }
+        if let former, let ingress, former.served.ingress.isSameIgnoringStatus(as: ingress) { return [former.served] }
         if let former {
-            index.remove(former.served)
+            dependencyIndex.remove(former.served)
             hostIndex.remove(former.served)
         }
         let served = ingress.map(ServedIngress.init)
         translatedIngresses[key] = served.map {
             TranslatedIngress(served: $0, record: former?.record ?? KubernetesTranslation.ContributionRecord())
         }
-        translation.servedIngressKeys[key] = served?.key
+        translation.servedIngressKeys[key] = served?.namespacedName
         if let served {
-            index.add(served)
+            dependencyIndex.add(served)
             hostIndex.add(served)
         } else if var added = former?.record {
             translation.replace(&added, by: TranslatedConfig(), named: key, rank: .operators)
@@ -127,7 +137,7 @@ struct IngressTranslator: Sendable {
     }
 
     /// Translates the ConfigMap and default certificate named in the node's configuration.
-    private func operatorFragments(_ objects: KubernetesObjects) -> TranslatedConfig {
+    private func translateGlobalConfig(_ objects: KubernetesObjects) -> TranslatedConfig {
         var outcome = TranslatedConfig()
         if let map = source.configMap.flatMap({ objects.configMaps[$0] }) {
             let (fragment, diagnostics) = IngressDefaults.fragment(of: map, listeners: listeners.map(\.name))
@@ -161,7 +171,8 @@ extension KubernetesSource {
             let isDedicated = ingressClass.metadata.labels?[IngressClass.dedicatedLabel] == "true"
             return ingressClass.spec.controller == controller && (name == className || !isDedicated)
         }
-        return ingress.metadata.annotations?[IngressAnnotations.classKey].map { $0 == className } ?? servesClassless
+        return ingress.metadata.annotations?[IngressAnnotations.ingressClassAnnotation].map { $0 == className }
+            ?? servesClassless
     }
 }
 
@@ -170,9 +181,9 @@ extension IngressContext {
     fileprivate mutating func resolveReferences(in objects: KubernetesObjects) {
         var (services, secrets) = ([String: ServiceObject.Summary](), [String: Secret]())
         for name in ([served] + canaries).flatMap(\.serviceNames) {
-            services[name] = objects.services[served.key(of: name)]?.summary
+            services[name] = objects.services[served.namespacedName(of: name)]?.summary
         }
-        for name in served.secretNames { secrets[name] = objects.secrets[served.key(of: name)] }
+        for name in served.secretNames { secrets[name] = objects.secrets[served.namespacedName(of: name)] }
         (self.services, self.secrets) = (services, secrets)
     }
 }

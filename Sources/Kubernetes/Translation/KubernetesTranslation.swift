@@ -14,7 +14,7 @@ struct TranslatedConfig: Sendable {
 /// Copies are cheap and share unchanged data.
 struct KubernetesTranslation: Sendable {
     /// A Service port and its reference count.
-    struct CountedPort: Equatable, Sendable {
+    struct RefCountedServicePort: Equatable, Sendable {
         let port: ServicePort
         var count = 0
     }
@@ -41,7 +41,7 @@ struct KubernetesTranslation: Sendable {
     }
 
     /// The ports in use, by backend list name.
-    private(set) var ports = ShardedTable<CountedPort>()
+    private(set) var ports = ShardedTable<RefCountedServicePort>()
     /// The `namespace/name` of each served Ingress, stored as both key and value.
     var servedIngressKeys = ShardedTable<String>()
     /// Pending writes of Gateway API statuses and Gateway Services.
@@ -72,9 +72,9 @@ struct KubernetesTranslation: Sendable {
         for port in old.ports { differences[port, default: 0] -= 1 }
         for port in new.ports { differences[port, default: 0] += 1 }
         for (port, difference) in differences where difference != 0 {
-            var use = ports[port.name] ?? CountedPort(port: port)
+            var use = ports[port.backendListName] ?? RefCountedServicePort(port: port)
             use.count += difference
-            ports[port.name] = use.count > 0 ? use : nil
+            ports[port.backendListName] = use.count > 0 ? use : nil
         }
         let ranked = new.diagnostics.isEmpty ? nil : RankedDiagnostics(rank: rank, diagnostics: new.diagnostics)
         if ranked != diagnostics[name] { (diagnostics[name], sortedDiagnostics) = (ranked, nil) }

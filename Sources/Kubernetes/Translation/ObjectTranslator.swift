@@ -25,9 +25,9 @@ struct ObjectTranslator: Sendable {
         -> KubernetesTranslation
     {
         var changes = changes
-        if listeners != self.listeners { (changes.affectsAll, self.listeners) = (true, listeners) }
+        if listeners != self.listeners { (changes.requiresFullTranslation, self.listeners) = (true, listeners) }
         ingressTranslator.translate(objects, after: changes, for: listeners, into: &translation)
-        if changes.affectsAll || changes.affectsGateways,
+        if changes.requiresFullTranslation || changes.affectsGateways,
             let outcome = gatewayTranslator?.translate(objects, for: listeners)
         {
             translation.replace(&gatewayContribution, by: outcome.config, named: "gateways", rank: .gateways)

@@ -29,7 +29,7 @@ final class ServedIngress: Equatable, Sendable {
     /// The Ingress without its status.
     let ingress: Ingress
     /// The Ingress's `namespace/name`.
-    let key: String
+    let namespacedName: String
     let namespace: String
     let creationTime: Int
     let paths: [Path]
@@ -45,14 +45,14 @@ final class ServedIngress: Equatable, Sendable {
     /// Whether the Ingress turns all paths on its hosts into regexes, including those of other Ingresses.
     let usesRegex: Bool
     /// Whether the Ingress has a host-wide access restriction that cannot be applied.
-    let disablesHosts: Bool
+    let hasUnsupportedHostRestriction: Bool
     let hasDefaultBackend: Bool
     /// The names of the referenced Secrets.
     let secretNames: [String]
     /// The `auth-url` annotation, ignoring the ConfigMap.
     let authURL: String?
 
-    var origin: String { "ingress \(key)" }
+    var origin: String { "ingress \(namespacedName)" }
     /// The aliases and the www redirect host.
     var extraHosts: [String] { aliases + [wwwRedirectHost].compactMap(\.self) }
     var allHosts: [String] { hosts + extraHosts }
@@ -67,10 +67,10 @@ final class ServedIngress: Equatable, Sendable {
         ingress.status = nil
         self.ingress = ingress
         namespace = ingress.metadata.effectiveNamespace
-        key = "\(namespace)/\(ingress.metadata.name)"
+        namespacedName = "\(namespace)/\(ingress.metadata.name)"
         hasDefaultBackend = ingress.spec.defaultBackend != nil
         creationTime = ingress.metadata.creationTime
-        let annotations = IngressAnnotations(ingress.metadata.annotations ?? [:], of: "", defaults: [:])
+        let annotations = IngressAnnotations(ingress.metadata.annotations ?? [:], of: "", configMapDefaults: [:])
         let rules = ingress.spec.rules ?? []
         let paths = rules.flatMap { rule in
             (rule.http?.paths ?? []).map { path in
@@ -91,8 +91,10 @@ final class ServedIngress: Equatable, Sendable {
         let target = annotations["rewrite-target"]
         usesRegex =
             annotations.bool("use-regex") == true || target != nil && paths.contains { $0.text != target }
-        let isGuarded = annotations["server-snippet"].map { NginxFragment.snippet($0)?.restrictsAccess ?? true }
-        disablesHosts = isGuarded == true || Self.needsClientCertificates(annotations)
+        let isGuarded = annotations["server-snippet"].map {
+            NginxFragment.translateSnippet($0)?.restrictsAccess ?? true
+        }
+        hasUnsupportedHostRestriction = isGuarded == true || Self.needsClientCertificates(annotations)
         let named = ["auth-secret", "proxy-ssl-secret"].compactMap { annotations[$0] }
         secretNames = (ingress.spec.tls ?? []).compactMap(\.secretName) + named
         authURL = annotations["auth-url"]
@@ -101,14 +103,16 @@ final class ServedIngress: Equatable, Sendable {
     static func == (one: ServedIngress, other: ServedIngress) -> Bool { one === other || one.ingress == other.ingress }
 
     /// Compares creation times, breaking ties by `namespace/name`.
-    func isOlder(than other: ServedIngress) -> Bool { (creationTime, key) < (other.creationTime, other.key) }
+    func isOlder(than other: ServedIngress) -> Bool {
+        (creationTime, namespacedName) < (other.creationTime, other.namespacedName)
+    }
 
     static func needsClientCertificates(_ annotations: IngressAnnotations) -> Bool {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"
     }
 
     /// The `namespace/name` of a referenced Service or Secret, always in the Ingress's namespace.
-    func key(of name: String) -> String { name.hasPrefix(namespace + "/") ? name : "\(namespace)/\(name)" }
+    func namespacedName(of name: String) -> String { name.hasPrefix(namespace + "/") ? name : "\(namespace)/\(name)" }
 
     /// The external auth service, if any.
     func authService(defaults: IngressDefaults) -> ServiceURL? {
@@ -132,7 +136,7 @@ struct IngressContext {
     /// The state of each host and alias that the Ingress may use.
     var hosts: [String: IngressHostInfo] = [:]
     /// The owning namespace of each host that the Ingress may not use.
-    var deniedHosts: [String: String] = [:]
+    var ownersOfDeniedHosts: [String: String] = [:]
     /// The canaries in the same namespace that share a path, oldest first.
     var canaries: [ServedIngress] = []
     /// For a canary, whether another Ingress in its namespace shares a path.

@@ -9,14 +9,14 @@ struct EarlyResponseResets {
 
     /// Whether a stream needs a delayed reset: its response is sent and nothing else will close it.
     static func needsDelayedReset(_ stream: HTTP2Stream) -> Bool {
-        stream.isSent && stream.inboundState == .body && !stream.isTunnel && stream.resetCode == nil
+        stream.isOutboundMessageSent && stream.inboundState == .body && !stream.isTunnel && stream.resetCode == nil
     }
 
     /// Queues a stream until this PING is acknowledged.
     mutating func add(_ stream: HTTP2Stream, after ping: Int) { self.waitingStreams.append((stream, ping)) }
 
     /// Removes the streams waiting for the first `pings` PINGs and returns those still open.
-    mutating func take(acknowledged pings: Int) -> [HTTP2Stream] {
+    mutating func takeStreamsToReset(acknowledged pings: Int) -> [HTTP2Stream] {
         guard !self.waitingStreams.isEmpty else { return [] }
         let read = self.waitingStreams.prefix { $0.ping <= pings }.map(\.stream)
         self.waitingStreams.removeFirst(read.count)

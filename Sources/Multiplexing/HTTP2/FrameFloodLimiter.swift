@@ -6,15 +6,17 @@ import CNGHTTP2
 /// each request and body chunk earns credit for a few more frames.
 struct FrameFloodLimiter {
     /// The overhead frames allowed per second without any requests, far more than any client needs.
-    static let framesPerSecond = 1_000
+    static let overheadFramesPerSecond = 1_000
     /// The additional frames allowed per request or body chunk.
-    static let creditPerUse = 3
+    static let creditPerRequestOrChunk = 3
 
-    private var remainingFrames = framesPerSecond
+    private var remainingFrames = overheadFramesPerSecond
     private var currentSecond: UInt64 = 0
 
     /// Adds credit for a request or body chunk that was received or sent.
-    mutating func addCredit() { if self.remainingFrames < 1 << 20 { self.remainingFrames += Self.creditPerUse } }
+    mutating func addCredit() {
+        if self.remainingFrames < 1 << 20 { self.remainingFrames += Self.creditPerRequestOrChunk }
+    }
 
     /// Counts a frame whose header has arrived; returns whether it exceeds the limit.
     ///
@@ -34,7 +36,7 @@ struct FrameFloodLimiter {
         let currentSecond = now / 1_000_000_000
         if currentSecond != self.currentSecond {
             self.currentSecond = currentSecond
-            self.remainingFrames = max(self.remainingFrames, Self.framesPerSecond)
+            self.remainingFrames = max(self.remainingFrames, Self.overheadFramesPerSecond)
         }
         self.remainingFrames -= 1
         return self.remainingFrames < 0

@@ -26,7 +26,7 @@ package struct HTTP2Configuration: Sendable {
     package init(requestLimits limits: HeadLimits, maxConcurrentStreams: Int, supportsExtendedConnect: Bool) {
         self.isServer = true
         self.settings =
-            [(.concurrentStreams, maxConcurrentStreams), (.headerListSize, limits.sectionSize)]
+            [(.concurrentStreams, maxConcurrentStreams), (.headerListSize, limits.maxHeaderSectionSize)]
             + (supportsExtendedConnect ? [(.connectProtocol, 1)] : [])
         self.headLimits = limits
         self.maxConcurrentStreams = maxConcurrentStreams

@@ -27,18 +27,18 @@ extension HTTP2Session {
         return id == self.lastEndedStreamID && self.stream(id) == nil ? .streamClosed : nil
     }
 
-    func sectionBegins(_ frame: nghttp2_headers) -> Int32 {
+    func headerSectionBegins(_ frame: nghttp2_headers) -> Int32 {
         let id = frame.hd.stream_id
-        self.releaseSection()
+        self.releaseHeaderSection()
         if frame.cat == NGHTTP2_HCAT_REQUEST {
             self.beginRequest(id)
         } else if let stream = self.stream(id) {
             if self.isServer || !stream.awaitsHead {
-                let section = self.bufferPool.takeTrailers()
+                let section = self.bufferPool.borrowTrailerSection()
                 section.begin(self.headLimits)
                 self.section = (section, stream)
             } else {
-                let section = self.bufferPool.takeResponse()
+                let section = self.bufferPool.borrowResponseSection()
                 section.begin(limit: self.headLimits.headerSize, upgradeRequest: stream.upgradeRequest)
                 self.section = (section, stream)
             }
@@ -60,17 +60,17 @@ extension HTTP2Session {
         self.register(stream)
         stream.delegate = delegate.makeDelegate(for: stream)
         nghttp2_session_set_stream_user_data(self.handle, id, Unmanaged.passUnretained(stream).toOpaque())
-        let section = self.bufferPool.takeRequest()
+        let section = self.bufferPool.borrowRequestSection()
         section.begin(sizeLimit: self.headLimits.headerSize)
         self.section = (section, stream)
     }
 
     /// Adds a received header to the header or trailer section being decoded.
     func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        self.unretainedSection?._withUnsafeGuaranteedRef { $0.headerArrived(name, value) }
+        self.unretainedHeaderSection?._withUnsafeGuaranteedRef { $0.headerArrived(name, value) }
     }
 
-    private func releaseSection() {
+    private func releaseHeaderSection() {
         if let (text, _) = self.section.take() { self.bufferPool.release(text) }
     }
 
@@ -86,7 +86,7 @@ extension HTTP2Session {
         switch UInt32(head.type) {
         case NGHTTP2_HEADERS.rawValue:
             if endsStream { self.lastEndedStreamID = head.stream_id }
-            self.sectionEnded(endsStream: endsStream)
+            self.headerSectionEnded(endsStream: endsStream)
         case NGHTTP2_RST_STREAM.rawValue: self.lastEndedStreamID = head.stream_id
         case NGHTTP2_DATA.rawValue where endsStream:
             self.lastEndedStreamID = head.stream_id
@@ -99,9 +99,9 @@ extension HTTP2Session {
         return self.goAwayCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
-    private func sectionEnded(endsStream: Bool) {
+    private func headerSectionEnded(endsStream: Bool) {
         guard let (text, stream) = self.section.take() else { return }
-        stream.sectionEnded(text, endsStream: endsStream)
+        stream.headerSectionEnded(text, endsStream: endsStream)
         self.bufferPool.release(text)
     }
 
@@ -110,7 +110,7 @@ extension HTTP2Session {
             let entry = frame.iv[index]
             switch entry.settings_id {
             case HTTP2Configuration.SettingIdentifier.concurrentStreams.rawValue:
-                self.streamLimit = Int(entry.value)
+                self.peerMaxConcurrentStreams = Int(entry.value)
             case HTTP2Configuration.SettingIdentifier.connectProtocol.rawValue:
                 self.supportsExtendedConnect = entry.value == 1
             default: break
@@ -136,7 +136,7 @@ extension HTTP2Session {
     }
 
     func writeBody(of stream: HTTP2Stream, frameHead: UnsafePointer<UInt8>, count: Int) {
-        self.appendOutput(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeadSize))
+        self.appendOutput(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeaderSize))
         guard count > 0 else { return }
         let target = UnsafeMutableRawBufferPointer(
             rebasing: self.outputBuffer[self.bytesWritten..<(self.bytesWritten + count)]

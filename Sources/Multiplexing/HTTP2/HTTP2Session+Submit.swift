@@ -62,14 +62,14 @@ extension HTTP2Session {
 
     /// How many of `count` body bytes fit in the remaining output buffer; nil if too few to justify a frame.
     func dataFrameSize(_ count: Int) -> Int? {
-        let room = self.outputBuffer.count - self.bytesWritten - Self.frameHeadSize
-        if room >= min(count, Self.minFrame) { return min(count, room) }
+        let room = self.outputBuffer.count - self.bytesWritten - Self.frameHeaderSize
+        if room >= min(count, Self.minDataFramePayload) { return min(count, room) }
         self.hasMoreOutput = true
         return nil
     }
 
     /// The minimum DATA payload when more data is waiting.
-    private static let minFrame = 4_096
+    private static let minDataFramePayload = 4_096
     /// The frame header size (RFC 9113 section 4.1).
-    static let frameHeadSize = 9
+    static let frameHeaderSize = 9
 }

@@ -13,16 +13,16 @@ package final class HTTP2Session: MultiplexedSession {
 
     /// The header or trailer section being received, and its stream.
     var section: (text: HeaderSection, stream: HTTP2Stream)? {
-        didSet { self.unretainedSection = self.section.map { Unmanaged.passUnretained($0.text) } }
+        didSet { self.unretainedHeaderSection = self.section.map { Unmanaged.passUnretained($0.text) } }
     }
     /// An unretained reference to the current section, which avoids a retain per header.
-    private(set) var unretainedSection: Unmanaged<HeaderSection>?
+    private(set) var unretainedHeaderSection: Unmanaged<HeaderSection>?
 
     var floodLimiter = FrameFloodLimiter()
 
     // Peer settings and state.
     /// The peer's SETTINGS_MAX_CONCURRENT_STREAMS; nil until announced.
-    package internal(set) var streamLimit: Int?
+    package internal(set) var peerMaxConcurrentStreams: Int?
     /// Whether the peer supports extended CONNECT (RFC 8441); nil until its SETTINGS arrive.
     package internal(set) var supportsExtendedConnect: Bool?
     /// Whether the peer has sent GOAWAY and accepts no new streams.
@@ -56,7 +56,7 @@ package final class HTTP2Session: MultiplexedSession {
     /// Serialized frames, such as GOAWAY, that bypass libnghttp2.
     private var injectedFrames: [UInt8] = []
     private var earlyResponseResets = EarlyResponseResets()
-    private var pingCount = 0
+    private var sentPingCount = 0
 
     /// Creates a session with its initial frames ready for ``writeOutput(into:)``.
     ///
@@ -136,7 +136,7 @@ package final class HTTP2Session: MultiplexedSession {
     // MARK: Shutdown
 
     /// Whether the connection has nothing more to send, and ignores its input.
-    package var isOver: Bool {
+    package var isTerminated: Bool {
         if self.ignoresInput { return self.injectedFrames.isEmpty && self.overflowBytes.isEmpty && !self.hasMoreOutput }
         return nghttp2_session_want_read(self.handle) == 0 && nghttp2_session_want_write(self.handle) == 0
     }
@@ -159,7 +159,7 @@ package final class HTTP2Session: MultiplexedSession {
     }
 
     override func end(after abuse: ClientAbuse) {
-        if !self.ignoresInput { self.abuse = abuse }
+        if !self.ignoresInput { self.detectedAbuse = abuse }
         self.end(.enhanceYourCalm)
     }
 
@@ -175,14 +175,16 @@ package final class HTTP2Session: MultiplexedSession {
 
     /// Sends a PING to check that the peer is alive.
     package func ping() {
-        self.pingCount += 1
+        self.sentPingCount += 1
         nghttp2_submit_ping(self.handle, 0, nil)
     }
 
     /// Handles a PING ACK, which shows that the peer has received everything sent before the PING.
     func pingAcknowledged() {
         self.pingAckCount += 1
-        for stream in self.earlyResponseResets.take(acknowledged: self.pingAckCount) { self.finishReset(of: stream) }
+        for stream in self.earlyResponseResets.takeStreamsToReset(acknowledged: self.pingAckCount) {
+            self.finishReset(of: stream)
+        }
     }
 
     // MARK: Output
@@ -235,14 +237,14 @@ package final class HTTP2Session: MultiplexedSession {
         guard !self.pendingResets.isEmpty else { return false }
         let streams = self.pendingResets
         self.pendingResets = []
-        let earlier = self.pingCount
+        let earlier = self.sentPingCount
         for case let stream as HTTP2Stream in streams where stream.closeCode == nil {
             guard EarlyResponseResets.needsDelayedReset(stream) else {
                 self.finishReset(of: stream)
                 continue
             }
-            if self.pingCount == earlier { self.ping() }
-            self.earlyResponseResets.add(stream, after: self.pingCount)
+            if self.sentPingCount == earlier { self.ping() }
+            self.earlyResponseResets.add(stream, after: self.sentPingCount)
         }
         return true
     }

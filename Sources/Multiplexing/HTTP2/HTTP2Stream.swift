@@ -24,7 +24,7 @@ package final class HTTP2Stream: MessageStream {
         self.outboundParser.beginBody(head.framing, isTunnel: isTunnel)
         let hasBody = isTunnel || (head.framing != .none && head.framing != .length(0))
         self.outboundState = hasBody ? .started : .complete
-        self.isSent = !hasBody
+        self.isOutboundMessageSent = !hasBody
         if isTunnel, self.session.supportsExtendedConnect != true {
             // Defer the request until the backend is known to support extended CONNECT (RFC 8441 section 3).
             self.session.deferExtendedConnect(self, head: UnsafeRawBufferPointer(rebasing: bytes[..<head.length]))
@@ -48,11 +48,11 @@ package final class HTTP2Stream: MessageStream {
         // Request HEADERS are queued after other frames, so wait until libnghttp2 asks for the body before ending.
         guard self.delegate?.pendingOutboundBytes == 0, self.session.isServer || self.isBodyDeferred else { return }
         // HEADERS are not flow-controlled, so they can end the stream when the window is closed.
-        if self.trailers != nil || !self.hasSendWindow { self.submitEnd() }
+        if self.trailers != nil || !self.hasSendWindow { self.submitEndOfStream() }
     }
 
     /// Ends the outbound message with a HEADERS frame after the body.
-    private func submitEnd() {
+    private func submitEndOfStream() {
         let trailers = self.trailers.take()
         // The stream of a malformed request ends with RST_STREAM instead of END_STREAM.
         if trailers != nil || self.inboundState != .malformed {
@@ -81,7 +81,7 @@ package final class HTTP2Stream: MessageStream {
         if self.trailers != nil || self.inboundState == .malformed || self.isTunnelAborted {
             flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
         }
-        if self.trailers != nil { self.submitEnd() } else { self.session.markSent(self) }
+        if self.trailers != nil { self.submitEndOfStream() } else { self.session.markSent(self) }
         return count
     }
 

@@ -33,7 +33,7 @@ enum NGHTTP2Callbacks {
         }
         nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, userData in
             guard let frame, frame.pointee.hd.type == UInt8(NGHTTP2_HEADERS.rawValue) else { return 0 }
-            return withSession(userData) { $0.sectionBegins(frame.pointee.headers) }
+            return withSession(userData) { $0.headerSectionBegins(frame.pointee.headers) }
         }
         nghttp2_session_callbacks_set_on_header_callback(callbacks) {
             _,

@@ -15,10 +15,10 @@ enum HTTP3Callbacks {
     private static func addConnectionEvents(to events: inout quic_events) {
         events.id_wanted = { owner, id, token in
             guard let id, let token else { return false }
-            return HTTP3Callbacks.withSession(owner) { $0.issueID(to: id, token: token) }
+            return HTTP3Callbacks.withSession(owner) { $0.issueConnectionID(to: id, token: token) }
         }
-        events.id_retired = { owner, id in HTTP3Callbacks.withSession(owner) { $0.retire(id.buffer) } }
-        events.identity_wanted = { owner in HTTP3Callbacks.withSession(owner) { $0.chooseIdentity() } }
+        events.id_retired = { owner, id in HTTP3Callbacks.withSession(owner) { $0.retireConnectionID(id.buffer) } }
+        events.identity_wanted = { owner in HTTP3Callbacks.withSession(owner) { $0.selectCertificate() } }
         events.handshake_ended = { owner in HTTP3Callbacks.withSession(owner) { $0.handshakeCompleted() } }
         events.request_began = { owner, number in
             HTTP3Callbacks.withSession(owner) { $0.beginRequest(number) }.map {
@@ -48,7 +48,7 @@ enum HTTP3Callbacks {
         events.body_acknowledged = { owner, count in HTTP3Callbacks.withStream(owner) { $0.acknowledge(Int(count)) } }
         events.stream_closed = { owner in
             // Retain the stream here, because the session releases its reference.
-            Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue().wasClosed()
+            Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue().handleClosedByLibrary()
         }
     }
 

@@ -15,7 +15,7 @@ package struct HTTP3Configuration: Sendable {
     /// The limit on unacknowledged response bytes, beyond one chunk per stream.
     ///
     /// Allows 40 MB/s at a 100 ms round trip.
-    static let maxUnacknowledged = 4 << 20
+    static let maxUnacknowledgedBytes = 4 << 20
     /// The limit on live connection IDs.
     ///
     /// A client gets eight plus replacements, and retired IDs linger for a while.
@@ -23,7 +23,7 @@ package struct HTTP3Configuration: Sendable {
     /// The total number of streams a client may reset before sending a request on them.
     ///
     /// The library may retain memory for each.
-    static let maxUnusedStreams = 1_000
+    static let maxStreamsResetBeforeRequest = 1_000
 
     package init(
         requestLimits limits: HeadLimits,
@@ -42,7 +42,7 @@ package struct HTTP3Configuration: Sendable {
     /// Smaller oversized sections get an error response.
     ///
     /// One byte on the wire can expand to a 4 KiB header, which must be validated each time.
-    var abusiveSectionSize: Int { 4 * self.headLimits.sectionSize }
+    var fatalHeaderSectionSize: Int { 4 * self.headLimits.maxHeaderSectionSize }
 }
 
 /// HTTP/3 error codes (RFC 9114 section 8.1).

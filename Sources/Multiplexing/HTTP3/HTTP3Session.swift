@@ -37,12 +37,12 @@ package final class HTTP3Session: MultiplexedSession {
     /// The streams that the QUIC and HTTP/3 libraries still reference.
     ///
     /// They may outlive their delegates.
-    private var libraryStreams: [Int64: HTTP3Stream] = [:]
+    private var streamsRetainedForLibrary: [Int64: HTTP3Stream] = [:]
     /// Streams whose head is buffered until it is clear whether a body follows.
     var streamsWithPendingHead: [HTTP3Stream] = []
     /// The response bytes retained until the client acknowledges them.
     var unacknowledgedBytes = 0
-    private var unusedStreamCount = 0
+    private var streamsResetBeforeRequest = 0
 
     /// Creates a session to be started with ``open(_:from:keys:now:)``.
     ///
@@ -68,7 +68,7 @@ package final class HTTP3Session: MultiplexedSession {
     {
         self.now = now
         var opening = opening.raw
-        self.handle = keys.current.ticketKey.withUnsafeBytes { ticketKey in
+        self.handle = keys.current.sessionTicketKey.withUnsafeBytes { ticketKey in
             var settings = quic_settings(
                 events: HTTP3Callbacks.events,
                 ticket_key: quic_bytes(ticketKey),
@@ -78,7 +78,7 @@ package final class HTTP3Session: MultiplexedSession {
                 streams: UInt64(self.configuration.maxConcurrentStreams),
                 stream_window: UInt64(StreamReceiveWindow.initialSize),
                 connection_window: UInt64(HTTP3Configuration.connectionWindow),
-                section_size: UInt64(self.headLimits.sectionSize)
+                section_size: UInt64(self.headLimits.maxHeaderSectionSize)
             )
             let owner = Unmanaged.passUnretained(self).toOpaque()
             return quic_connection_make(owner, &settings, &opening, quic_bytes(client), now)
@@ -147,12 +147,12 @@ package final class HTTP3Session: MultiplexedSession {
 
     // MARK: Handshake callbacks
 
-    func issueID(to buffer: UnsafeMutablePointer<UInt8>, token: UnsafeMutablePointer<UInt8>) -> Bool {
+    func issueConnectionID(to buffer: UnsafeMutablePointer<UInt8>, token: UnsafeMutablePointer<UInt8>) -> Bool {
         guard self.connectionIDs.count < HTTP3Configuration.maxConnectionIDs else {
             self.end(after: .connectionIDFlood)
             return false
         }
-        guard let (id, key) = self.host.issueID() else { return false }
+        guard let (id, key) = self.host.issueConnectionID() else { return false }
         self.connectionIDs.append(id)
         return id.withBytes { bytes in
             UnsafeMutableRawBufferPointer(start: buffer, count: ConnectionID.size).copyMemory(from: bytes)
@@ -162,10 +162,10 @@ package final class HTTP3Session: MultiplexedSession {
         }
     }
 
-    func retire(_ bytes: UnsafeRawBufferPointer) {
+    func retireConnectionID(_ bytes: UnsafeRawBufferPointer) {
         guard let id = ConnectionID(bytes) else { return }
         self.connectionIDs.removeAll { $0 == id }
-        self.host.retire(id)
+        self.host.retireConnectionID(id)
     }
 
     /// The SNI name, if any.
@@ -176,21 +176,21 @@ package final class HTTP3Session: MultiplexedSession {
         }
     }
 
-    func chooseIdentity() -> OpaquePointer? {
+    func selectCertificate() -> OpaquePointer? {
         self.identity = self.host.identity(for: self.serverName)
         return self.identity?.handle
     }
 
     func handshakeCompleted() -> Bool {
         let chain = (0...).lazy.map { quic_client_certificate(self.handle, $0).buffer }.prefix { !$0.isEmpty }
-        self.isEstablished = self.host.accepts(name: self.serverName, certificates: chain.map { Array($0) })
+        self.isEstablished = self.host.acceptsClient(name: self.serverName, certificates: chain.map { Array($0) })
         return self.isEstablished
     }
 
     /// Sends an address validation token for the client's next connection.
     ///
     /// `date` is in Unix nanoseconds.
-    package func sendToken(keys: QUICKeys, date: UInt64) {
+    package func sendAddressValidationToken(keys: QUICKeys, date: UInt64) {
         self.identity = nil
         keys.current.addressTokenSecret.withUnsafeBytes { secret in
             self.withHandle { quic_send_token($0, quic_bytes(secret), date) }
@@ -203,20 +203,22 @@ package final class HTTP3Session: MultiplexedSession {
     func beginRequest(_ id: Int64) -> HTTP3Stream? {
         guard !self.ignoresInput, let delegate = self.delegate, self.admitsRequest() else { return nil }
         let stream = HTTP3Stream(id, session: self)
-        self.libraryStreams[id] = stream
+        self.streamsRetainedForLibrary[id] = stream
         self.register(stream)
         stream.delegate = delegate.makeDelegate(for: stream)
         return stream
     }
 
-    func removeLibraryStream(_ stream: HTTP3Stream) { self.libraryStreams[stream.id] = nil }
+    func removeLibraryStream(_ stream: HTTP3Stream) { self.streamsRetainedForLibrary[stream.id] = nil }
 
     /// Counts a stream reset before its request started.
     ///
     /// Returns whether the connection stays open.
     func unusedStreamWasReset() -> Bool {
-        self.unusedStreamCount += 1
-        if self.unusedStreamCount > HTTP3Configuration.maxUnusedStreams { self.end(after: .rapidReset) }
+        self.streamsResetBeforeRequest += 1
+        if self.streamsResetBeforeRequest > HTTP3Configuration.maxStreamsResetBeforeRequest {
+            self.end(after: .rapidReset)
+        }
         return !self.ignoresInput
     }
 
@@ -244,7 +246,7 @@ package final class HTTP3Session: MultiplexedSession {
     }
 
     override func end(after abuse: ClientAbuse) {
-        if !self.ignoresInput { self.abuse = abuse }
+        if !self.ignoresInput { self.detectedAbuse = abuse }
         self.end(.enhanceYourCalm)
     }
 
@@ -261,11 +263,11 @@ package final class HTTP3Session: MultiplexedSession {
         while self.state == .open, budget > 0 {
             let count = quic_write(self.handle, sink.packetBuffer, &destination, now)
             if count > 0 {
-                self.emit(count, to: sink, &destination)
+                self.emitPacket(count, to: sink, &destination)
                 budget -= count
             } else if count < 0 {
                 self.end(.internalError)
-            } else if !self.finishResets() {
+            } else if !self.submitPendingResets() {
                 break
             }
         }
@@ -275,11 +277,11 @@ package final class HTTP3Session: MultiplexedSession {
         }
         self.state = .closed
         let count = quic_write_close(self.handle, HTTP3ErrorCode.noError.rawValue, sink.packetBuffer, &destination, now)
-        if count > 0 { self.emit(count, to: sink, &destination) }
+        if count > 0 { self.emitPacket(count, to: sink, &destination) }
         return false
     }
 
-    private func emit(_ count: Int, to sink: some PacketSink, _ destination: inout quic_destination) {
+    private func emitPacket(_ count: Int, to sink: some PacketSink, _ destination: inout quic_destination) {
         let (length, ecn) = (Int(destination.address_count), destination.congestion)
         withUnsafeBytes(of: &destination.address) {
             sink.send(count, to: UnsafeRawBufferPointer(rebasing: $0[..<length]), ecn: ecn)
@@ -287,7 +289,7 @@ package final class HTTP3Session: MultiplexedSession {
     }
 
     /// Resets the streams in `pendingResets`, and returns whether there were any.
-    private func finishResets() -> Bool {
+    private func submitPendingResets() -> Bool {
         guard !self.pendingResets.isEmpty else { return false }
         let streams = self.pendingResets
         self.pendingResets = []
@@ -303,10 +305,10 @@ package protocol QUICSessionDelegate: AnyObject {
     /// Registers a new connection ID and returns it with the QUIC key set that encrypted it.
     ///
     /// Nil closes the connection.
-    func issueID() -> (id: ConnectionID, key: QUICKeys.Key)?
+    func issueConnectionID() -> (id: ConnectionID, key: QUICKeys.Key)?
 
     /// Unregisters a connection ID.
-    func retire(_ id: ConnectionID)
+    func retireConnectionID(_ id: ConnectionID)
 
     /// The certificate for an optional SNI name.
     ///
@@ -316,7 +318,7 @@ package protocol QUICSessionDelegate: AnyObject {
     /// Whether to accept a client after its handshake.
     ///
     /// `certificates` is the unverified DER chain; only possession of the leaf's key has been checked.
-    func accepts(name: String?, certificates: [[UInt8]]) -> Bool
+    func acceptsClient(name: String?, certificates: [[UInt8]]) -> Bool
 }
 
 /// Receives a QUIC connection's outbound packets.

@@ -11,7 +11,7 @@ final class HTTP3Stream: MessageStream {
     /// The header or trailer section being received, or waiting for ``deliverPendingHead(endsStream:)``.
     private var section: HeaderSection?
     /// The section's size so far, including per-header overhead.
-    private var sectionSize = 0
+    private var headerSectionSize = 0
     private var isHeadPending = false
     /// Body chunks retained for retransmission, oldest first.
     private var unacknowledgedChunks: [UnsafeMutableRawBufferPointer] = []
@@ -23,7 +23,7 @@ final class HTTP3Stream: MessageStream {
         self.id = id
         self.session = session
         super.init(of: session)
-        let section = session.bufferPool.takeRequest()
+        let section = session.bufferPool.borrowRequestSection()
         section.begin(sizeLimit: session.headLimits.headerSize)
         self.section = section
     }
@@ -36,8 +36,8 @@ final class HTTP3Stream: MessageStream {
     ///
     /// Returns false if the section is so large that the connection is closed.
     func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool) -> Bool {
-        self.sectionSize += name.count + value.count + HeadLimits.headerOverhead
-        guard self.sectionSize <= self.session.configuration.abusiveSectionSize else {
+        self.headerSectionSize += name.count + value.count + HeadLimits.headerOverhead
+        guard self.headerSectionSize <= self.session.configuration.fatalHeaderSectionSize else {
             self.session.end(after: .oversizedHeaders)
             return false
         }
@@ -47,7 +47,7 @@ final class HTTP3Stream: MessageStream {
     }
 
     func headersEnded(endsStream: Bool) {
-        guard self.inboundState == .section else { return self.finishSection(endsStream: true) }
+        guard self.inboundState == .section else { return self.finishHeaderSection(endsStream: true) }
         // FIN may arrive separately from the headers. Without waiting, such a GET would appear to have a body.
         self.isHeadPending = true
         if endsStream {
@@ -61,20 +61,20 @@ final class HTTP3Stream: MessageStream {
     func deliverPendingHead(endsStream: Bool) {
         guard self.isHeadPending else { return }
         self.isHeadPending = false
-        self.finishSection(endsStream: endsStream)
+        self.finishHeaderSection(endsStream: endsStream)
     }
 
-    private func finishSection(endsStream: Bool) {
+    private func finishHeaderSection(endsStream: Bool) {
         guard let section = self.section.take() else { return }
-        if self.closeCode == nil { self.sectionEnded(section, endsStream: endsStream) }
+        if self.closeCode == nil { self.headerSectionEnded(section, endsStream: endsStream) }
         self.session.bufferPool.release(section)
     }
 
     func beginTrailers() {
         self.deliverPendingHead(endsStream: false)
-        let section = self.session.bufferPool.takeTrailers()
+        let section = self.session.bufferPool.borrowTrailerSection()
         section.begin(self.session.headLimits)
-        (self.section, self.sectionSize) = (section, 0)
+        (self.section, self.headerSectionSize) = (section, 0)
     }
 
     func bodyArrived(_ data: UnsafeRawBufferPointer) {
@@ -124,7 +124,7 @@ final class HTTP3Stream: MessageStream {
         let waiting = delegate.pendingOutboundBytes
         let isBlocked =
             !self.unacknowledgedChunks.isEmpty
-            && self.session.unacknowledgedBytes >= HTTP3Configuration.maxUnacknowledged
+            && self.session.unacknowledgedBytes >= HTTP3Configuration.maxUnacknowledgedBytes
         let count = isBlocked ? 0 : min(waiting, Self.maxChunkSize)
         if count > 0 {
             let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: count, alignment: 1)
@@ -171,7 +171,7 @@ final class HTTP3Stream: MessageStream {
     func finishReset() {
         guard !self.isClosedByLibrary else { return }
         let code = self.resetCode ?? .noError
-        if self.isSent, code == .noError {
+        if self.isOutboundMessageSent, code == .noError {
             let reason: HTTP3ErrorCode = self.inboundState == .malformed ? .messageError : .noError
             quic_stop_reading(self.session.handle, self.id, reason.rawValue)
         } else {
@@ -182,11 +182,11 @@ final class HTTP3Stream: MessageStream {
     }
 
     /// Handles the libraries closing the stream.
-    func wasClosed() {
+    func handleClosedByLibrary() {
         self.isClosedByLibrary = true
         for chunk in self.unacknowledgedChunks { self.release(chunk) }
         self.unacknowledgedChunks = []
-        self.session.streamClosed(self, self.isSent ? .noError : .cancel)
+        self.session.streamClosed(self, self.isOutboundMessageSent ? .noError : .cancel)
         self.session.removeLibraryStream(self)
     }
 }

@@ -133,7 +133,7 @@ struct OutboundHead {
     private mutating func inspect(_ header: SerializedHeader) {
         switch header.name.count {
         case 12 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("content-type")):
-            self.isGRPC = header.value.isGRPC
+            self.isGRPC = header.value.isGRPCContentType
         case 17 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("sec-websocket-key")):
             self.webSocketKey = WebSocketKey(String(decoding: header.value, as: UTF8.self))
         default: break

@@ -21,9 +21,9 @@ package struct ConnectionID: Hashable, Sendable {
 
     package static let size = 20
     /// The offsets in a connection ID of the socket index byte and of the byte that it is XORed with.
-    package static let slotOffsets = (slot: 17, mask: 1)
+    package static let socketSlotOffsets = (slot: 17, mask: 1)
     /// The offsets of two bytes and of their copy, by which the kernel recognizes a connection ID that a node issued.
-    package static let checkOffsets = (original: 2, copy: 18)
+    package static let checkByteOffsets = (original: 2, copy: 18)
 
     /// The zero-padded ID, with its length in the last byte.
     private var words: (UInt64, UInt64, UInt64) = (0, 0, 0)
@@ -38,9 +38,13 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     /// Creates an ID in the node-issued layout.
-    init(_ kind: Kind, block: [UInt8], socketSlot: Int) {
+    init(_ kind: Kind, encryptedBlock: [UInt8], socketSlot: Int) {
         withUnsafeMutableBytes(of: &self.words) { storage in
-            storage.copyBytes(from: [kind.rawValue] + block + [UInt8(socketSlot) ^ block[0], block[1], block[2]])
+            storage.copyBytes(
+                from: [kind.rawValue] + encryptedBlock + [
+                    UInt8(socketSlot) ^ encryptedBlock[0], encryptedBlock[1], encryptedBlock[2],
+                ]
+            )
             storage[storage.count - 1] = UInt8(Self.size)
         }
     }
@@ -52,7 +56,7 @@ package struct ConnectionID: Hashable, Sendable {
     /// The packet kind; nil if the ID was not issued by a node.
     package var kind: Kind? {
         self.withBytes { bytes in
-            let (original, copy) = Self.checkOffsets
+            let (original, copy) = Self.checkByteOffsets
             guard bytes.count == Self.size, bytes[original] == bytes[copy], bytes[original + 1] == bytes[copy + 1]
             else {
                 return nil
@@ -62,10 +66,12 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     /// The socket index; valid only if ``kind`` is not nil.
-    package var socketSlot: Int { self.withBytes { Int($0[Self.slotOffsets.slot] ^ $0[Self.slotOffsets.mask]) } }
+    package var socketSlot: Int {
+        self.withBytes { Int($0[Self.socketSlotOffsets.slot] ^ $0[Self.socketSlotOffsets.mask]) }
+    }
 
     /// The encrypted block; valid only if ``kind`` is not nil.
-    var block: [UInt8] { self.withBytes { Array($0[1...16]) } }
+    var encryptedBlock: [UInt8] { self.withBytes { Array($0[1...16]) } }
 
     package static func == (one: Self, other: Self) -> Bool { one.words == other.words }
 

@@ -25,23 +25,23 @@ package struct QUICSocketGroupID: Hashable, Sendable {
     package let owner: Owner
     package let port: UInt16
     /// A hash of the bind address, since several addresses may share a port.
-    private let address: [UInt8]
+    private let addressHash: [UInt8]
 
-    package init(_ owner: Owner, address: String, port: UInt16) {
+    package init(_ owner: Owner, addressHash: String, port: UInt16) {
         self.owner = owner
         self.port = port
-        self.address = Self.hash(address, count: 2)
+        self.addressHash = Self.hash(addressHash, count: 2)
     }
 
     /// Decodes the socket group from the first ten bytes of a connection ID's decrypted AES block.
     fileprivate init(block: [UInt8]) {
         self.owner = Owner(bytes: Array(block[0..<6]))
         self.port = UInt16(block[6]) << 8 | UInt16(block[7])
-        self.address = Array(block[8..<10])
+        self.addressHash = Array(block[8..<10])
     }
 
     fileprivate var bytes: [UInt8] {
-        self.owner.bytes + [UInt8(self.port >> 8), UInt8(self.port & 255)] + self.address
+        self.owner.bytes + [UInt8(self.port >> 8), UInt8(self.port & 255)] + self.addressHash
     }
 
     private static func hash(_ text: String, count: Int) -> [UInt8] {
@@ -59,7 +59,7 @@ package struct QUICKeys: Sendable {
         /// The secret for stateless reset tokens.
         let statelessResetSecret: [UInt8]
         /// The key for TLS session tickets.
-        let ticketKey: [UInt8]
+        let sessionTicketKey: [UInt8]
         /// The HMAC that authenticates QUIC packets relayed between hosts.
         let relayMAC: HMACSHA256
 
@@ -71,24 +71,24 @@ package struct QUICKeys: Sendable {
             self.connectionIDCipher = AES128(key: SymmetricKey(data: Array(derive("ids").prefix(AES128.size))))
             self.addressTokenSecret = derive("tokens")
             self.statelessResetSecret = derive("resets")
-            self.ticketKey = derive("tickets 1") + derive("tickets 2")
+            self.sessionTicketKey = derive("tickets 1") + derive("tickets 2")
             self.relayMAC = HMACSHA256(key: SymmetricKey(data: derive("relay")))
         }
 
         /// Creates a connection ID that routes packets to the socket at index `slot` in a socket group.
-        package func makeID(_ socketGroup: QUICSocketGroupID, slot: Int) -> ConnectionID {
+        package func makeConnectionID(_ socketGroup: QUICSocketGroupID, slot: Int) -> ConnectionID {
             var block = socketGroup.bytes
             let used = block.count
             block += repeatElement(0, count: AES128.size - used)
             block.withUnsafeMutableBytes { quic_random($0.baseAddress?.advanced(by: used), UInt(AES128.size - used)) }
-            return ConnectionID(.client, block: self.connectionIDCipher.encrypt(block), socketSlot: slot)
+            return ConnectionID(.client, encryptedBlock: self.connectionIDCipher.encrypt(block), socketSlot: slot)
         }
 
         /// Decrypts an ID's socket group.
         ///
         /// The result is random if the ID was made with another key.
         package func socketGroup(of id: ConnectionID) -> QUICSocketGroupID {
-            QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.block))
+            QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.encryptedBlock))
         }
     }
 

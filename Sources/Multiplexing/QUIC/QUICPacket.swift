@@ -18,43 +18,43 @@ package struct QUICPacket {
     /// The minimum size of a datagram that opens a connection (RFC 9000 section 14.1).
     private static let minInitialSize = 1_200
 
-    package let form: Form
+    package let headerForm: Form
     package let datagram: UnsafeRawBufferPointer
-    private let destination: UnsafeRawBufferPointer
-    private var source = UnsafeRawBufferPointer(start: nil, count: 0)
+    private let destinationIDBytes: UnsafeRawBufferPointer
+    private var sourceIDBytes = UnsafeRawBufferPointer(start: nil, count: 0)
 
     /// Returns nil if the datagram is not a valid client packet.
     package init?(_ datagram: UnsafeRawBufferPointer) {
         guard datagram.count > ConnectionID.size else { return nil }
         self.datagram = datagram
         guard datagram[0] & 0x80 != 0 else {
-            self.form = .short
-            self.destination = UnsafeRawBufferPointer(rebasing: datagram[1...ConnectionID.size])
+            self.headerForm = .short
+            self.destinationIDBytes = UnsafeRawBufferPointer(rebasing: datagram[1...ConnectionID.size])
             return
         }
         let version = UInt32(bigEndian: datagram.loadUnaligned(fromByteOffset: 1, as: UInt32.self))
         let middle = 6 + Int(datagram[5])
         // Version 0 is Version Negotiation, which only servers send.
         guard version != 0, middle < datagram.count, middle + Int(datagram[middle]) < datagram.count else { return nil }
-        self.form = version == 1 ? .long : .otherVersion
-        self.destination = UnsafeRawBufferPointer(rebasing: datagram[6..<middle])
-        self.source = UnsafeRawBufferPointer(rebasing: datagram[(middle + 1)...].prefix(Int(datagram[middle])))
+        self.headerForm = version == 1 ? .long : .otherVersion
+        self.destinationIDBytes = UnsafeRawBufferPointer(rebasing: datagram[6..<middle])
+        self.sourceIDBytes = UnsafeRawBufferPointer(rebasing: datagram[(middle + 1)...].prefix(Int(datagram[middle])))
     }
 
     /// The destination connection ID; nil if it is too long for version 1.
-    package var id: ConnectionID? { ConnectionID(self.destination) }
+    package var destinationConnectionID: ConnectionID? { ConnectionID(self.destinationIDBytes) }
 
     /// Writes a Version Negotiation packet.
     package func writeVersionNegotiation(to target: UnsafeMutableRawPointer) -> Int {
         guard self.datagram.count >= Self.minInitialSize else { return 0 }
-        return max(0, quic_write_versions(target, quic_bytes(self.source), quic_bytes(self.destination)))
+        return max(0, quic_write_versions(target, quic_bytes(self.sourceIDBytes), quic_bytes(self.destinationIDBytes)))
     }
 
     /// Writes a stateless reset (RFC 9000 section 10.3), using the `key` that issued the packet's ID.
     package func writeStatelessReset(to target: UnsafeMutableRawPointer, key: QUICKeys.Key) -> Int {
         let count = UInt(min(self.datagram.count - 1, 43))
         return key.statelessResetSecret.withUnsafeBytes {
-            max(0, quic_write_reset(target, count, quic_bytes(self.destination), quic_bytes($0)))
+            max(0, quic_write_reset(target, count, quic_bytes(self.destinationIDBytes), quic_bytes($0)))
         }
     }
 }
@@ -67,7 +67,7 @@ package struct QUICInitialPacket {
 
     /// Parses a packet and verifies its token; nil if it cannot open a connection.
     package init?(_ packet: QUICPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, date: UInt64) {
-        guard packet.form == .long, quic_opening_read(&self.raw, quic_bytes(packet.datagram)) else { return nil }
+        guard packet.headerForm == .long, quic_opening_read(&self.raw, quic_bytes(packet.datagram)) else { return nil }
         for key in keys.all where !self.isAddressValidated {
             key.addressTokenSecret.withUnsafeBytes {
                 quic_opening_check(&self.raw, quic_bytes($0), quic_bytes(client), date)

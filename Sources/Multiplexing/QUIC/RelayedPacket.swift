@@ -49,7 +49,7 @@ package struct RelayedPacket: Equatable {
     /// Serializes the datagram for the other host's socket at index `slot`.
     package func datagram(_ kind: ConnectionID.Kind, slot: Int, keys: QUICKeys) -> [UInt8] {
         var bytes: [UInt8] = [0x40]
-        ConnectionID(kind, block: [UInt8](repeating: 0, count: 16), socketSlot: slot).withBytes { bytes += $0 }
+        ConnectionID(kind, encryptedBlock: [UInt8](repeating: 0, count: 16), socketSlot: slot).withBytes { bytes += $0 }
         bytes += [UInt8(self.ingress.port >> 8), UInt8(self.ingress.port & 255), UInt8(self.ingress.slot)]
         bytes += [self.ecn] + self.addresses + self.packet
         return bytes + Self.mac(of: bytes, key: keys.current)

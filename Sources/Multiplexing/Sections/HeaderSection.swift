@@ -52,5 +52,5 @@ extension HeadLimits {
     static let headerOverhead = 32
 
     /// The maximum section size, including that overhead.
-    var sectionSize: Int { self.headerSize + Self.headerOverhead * self.headerCount }
+    var maxHeaderSectionSize: Int { self.headerSize + Self.headerOverhead * self.headerCount }
 }

@@ -32,7 +32,7 @@ extension UnsafeRawBufferPointer {
     /// Whether this is a gRPC content type.
     ///
     /// Excludes gRPC-Web, which carries its trailers in the body.
-    var isGRPC: Bool {
+    var isGRPCContentType: Bool {
         guard self.begins(with: "application/grpc") else { return false }
         return self.count == 16 || self[16] == UInt8(ascii: "+") || self[16] == UInt8(ascii: ";")
     }
@@ -50,7 +50,7 @@ extension UnsafeRawBufferPointer {
     }
 
     /// The host without the default port of its scheme, so that `example.com` and `example.com:443` are equal.
-    func withoutPort(of scheme: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    func withoutDefaultPort(of scheme: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         let port: StaticString = scheme.equals("https") ? ":443" : ":80"
         let hostCount = self.count - port.utf8CodeUnitCount
         guard hostCount > 0, UnsafeRawBufferPointer(rebasing: self[hostCount...]).equals(port) else { return self }

@@ -45,7 +45,7 @@ final class RequestHeaderSection: HeaderSection {
     }
 
     private var headBuffer = ReusableByteBuffer()
-    private var pseudoText = ReusableByteBuffer(capacity: 256)
+    private var pseudoHeaderValues = ReusableByteBuffer(capacity: 256)
     private var pseudoHeaders = PseudoHeaders()
     /// The joined cookies.
     ///
@@ -66,7 +66,7 @@ final class RequestHeaderSection: HeaderSection {
     override func begin(sizeLimit: Int) {
         super.begin(sizeLimit: sizeLimit)
         self.headBuffer.clear()
-        self.pseudoText.clear()
+        self.pseudoHeaderValues.clear()
         self.cookies.clear()
         self.pseudoHeaders = PseudoHeaders()
         self.metadata = Metadata()
@@ -78,7 +78,7 @@ final class RequestHeaderSection: HeaderSection {
     override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         if name.first == UInt8(ascii: ":") {
             guard !self.hasRequestLine else { throw .misplacedPseudoHeader }
-            try self.addPseudo(name, value)
+            try self.addPseudoHeader(name, value)
             return
         }
         if !self.hasRequestLine { try self.writeRequestLine() }
@@ -99,34 +99,36 @@ final class RequestHeaderSection: HeaderSection {
             if self.cookies.count > 0 { self.cookies.append("; ") }
             self.cookies.append(value)
         default:
-            if name.equals("content-type") { self.metadata.isGRPC = value.isGRPC }
+            if name.equals("content-type") { self.metadata.isGRPC = value.isGRPCContentType }
             // Drop the client's Sec-WebSocket-Key, which would conflict with the one that the proxy generates.
             if self.metadata.isExtendedConnect, name.equals("sec-websocket-key") { return }
             self.headBuffer.appendLine(name, value)
         }
     }
 
-    private func addPseudo(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+    private func addPseudoHeader(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer)
+        throws(HeaderSectionError)
+    {
         guard HeaderSyntax.isValidValue(value) else { throw .malformedValue }
-        let start = self.pseudoText.count
+        let start = self.pseudoHeaderValues.count
         try self.pseudoHeaders.record(name, ByteRange(from: start, to: start + value.count))
-        self.pseudoText.append(value)
+        self.pseudoHeaderValues.append(value)
     }
 
     private func matchesAuthority(_ host: UnsafeRawBufferPointer) -> Bool {
-        let text = self.pseudoText.bytes
+        let text = self.pseudoHeaderValues.bytes
         guard let authority = self.pseudoHeaders.authority?.slice(of: text),
             let scheme = self.pseudoHeaders.scheme?.slice(of: text)
         else {
             return false
         }
-        return ASCII.equalsIgnoringCase(authority.withoutPort(of: scheme), host.withoutPort(of: scheme))
+        return ASCII.equalsIgnoringCase(authority.withoutDefaultPort(of: scheme), host.withoutDefaultPort(of: scheme))
     }
 
     /// Writes the request line and Host.
     private func writeRequestLine() throws(HeaderSectionError) {
         self.hasRequestLine = true
-        let text = self.pseudoText.bytes
+        let text = self.pseudoHeaderValues.bytes
         guard let method = self.pseudoHeaders.method?.slice(of: text) else { throw .missingPseudoHeader }
         let upgradeProtocol = self.pseudoHeaders.upgradeProtocol?.slice(of: text)
         guard !method.equals("CONNECT") || upgradeProtocol != nil else { throw .connectUnsupported }

@@ -39,7 +39,7 @@ final class ResponseHeaderSection: HeaderSection {
             // Drop the backend's Sec-WebSocket-Accept, because the proxy computes it from the client's
             // Sec-WebSocket-Key.
             if self.upgradeRequest != nil, name.equals("sec-websocket-accept") { return }
-            if name.equals("content-type") { self.isGRPC = value.isGRPC }
+            if name.equals("content-type") { self.isGRPC = value.isGRPCContentType }
             self.headBuffer.appendLine(name, value)
         }
     }
@@ -66,7 +66,12 @@ final class ResponseHeaderSection: HeaderSection {
         guard self.status > 0 else { throw .missingPseudoHeader }
         let body = try self.endHead(stream, endsStream: endsStream)
         let isFinal = self.status >= 200 || body == .tunnel
-        stream.responseArrived(head: self.headBuffer.bytes, body: body, isFinal: isFinal, endsStream: endsStream)
+        stream.responseArrived(
+            head: self.headBuffer.bytes,
+            inboundBodyFraming: body,
+            isFinal: isFinal,
+            endsStream: endsStream
+        )
     }
 
     /// Completes the head, and returns the framing of the body.

@@ -9,7 +9,7 @@ final class TrailerSection: HeaderSection {
     private var (count, maxCount) = (0, 0)
 
     /// Bytes of `grpc-message` that are forwarded when the section is too long.
-    private static let maxMessage = 4_096
+    private static let maxGRPCMessageLength = 4_096
 
     func begin(_ limits: HeadLimits) {
         self.begin(sizeLimit: limits.headerSize)
@@ -30,8 +30,8 @@ final class TrailerSection: HeaderSection {
 
     /// Truncates a message without splitting a percent escape.
     private static func truncated(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        guard message.count > self.maxMessage else { return message }
-        let start = message.prefix(self.maxMessage)
+        guard message.count > self.maxGRPCMessageLength else { return message }
+        let start = message.prefix(self.maxGRPCMessageLength)
         let cut = start.suffix(2).lastIndex(of: UInt8(ascii: "%")) ?? start.endIndex
         return UnsafeRawBufferPointer(rebasing: start[..<cut])
     }

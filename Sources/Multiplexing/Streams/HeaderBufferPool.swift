@@ -13,13 +13,13 @@ package final class HeaderBufferPool {
     /// `randomWord` must return unpredictable bits.
     package init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
 
-    func takeRequest() -> RequestHeaderSection {
+    func borrowRequestSection() -> RequestHeaderSection {
         self.request.take() ?? RequestHeaderSection(randomWord: self.randomWord)
     }
 
-    func takeResponse() -> ResponseHeaderSection { self.response.take() ?? ResponseHeaderSection() }
+    func borrowResponseSection() -> ResponseHeaderSection { self.response.take() ?? ResponseHeaderSection() }
 
-    func takeTrailers() -> TrailerSection { self.trailers.take() ?? TrailerSection() }
+    func borrowTrailerSection() -> TrailerSection { self.trailers.take() ?? TrailerSection() }
 
     func release(_ section: HeaderSection) {
         switch section {

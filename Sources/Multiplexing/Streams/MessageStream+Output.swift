@@ -119,7 +119,7 @@ extension MessageStream {
     /// `isBroken` signals to the client that the backend aborted (RFC 8441 section 5).
     package func endTunnel(isBroken: Bool) {
         self.isTunnelEnded = true
-        if self.isSent {
+        if self.isOutboundMessageSent {
             self.owner.markSent(self)
         } else {
             self.isTunnelAborted = isBroken

@@ -39,18 +39,18 @@ package class MessageStream {
     /// Set before the stream is used, and cleared when the `closed` event is delivered.
     package var delegate: (any MessageStreamDelegate)?
     /// The stream's index in the session's list.
-    var sessionIndex = 0
+    var indexInSession = 0
     /// The events not yet delivered to the delegate.
     var pendingEvents: StreamEvents = []
 
     // The inbound message.
     var inboundState = InboundState.section
-    private var body = InboundBodyFraming.none
+    private var inboundBodyFraming = InboundBodyFraming.none
     /// The reason the inbound message was rejected, if it was.
     package private(set) var violation: (rule: HeaderSectionError, field: String?)?
     /// The body bytes that the delegate has buffered but not consumed.
     private var unconsumedBytes = 0
-    private var window = StreamReceiveWindow()
+    private var receiveWindow = StreamReceiveWindow()
 
     // The request.
     /// Whether the method is HEAD, so the response has no body regardless of its headers.
@@ -77,7 +77,7 @@ package class MessageStream {
     /// The serialized trailers to send after the body.
     var trailers: [UInt8]?
     /// Whether the whole message, including its end, has been passed to the library.
-    package internal(set) var isSent = false
+    package internal(set) var isOutboundMessageSent = false
     /// Whether the exchange is done with the tunnel, and whether it was aborted.
     var (isTunnelEnded, isTunnelAborted) = (false, false)
     /// The code for the reset that follows the final flush; nil derives it from the stream's state.
@@ -153,9 +153,14 @@ package class MessageStream {
     }
 
     /// Handles a backend's interim or final response head.
-    func responseArrived(head: UnsafeRawBufferPointer, body: InboundBodyFraming, isFinal: Bool, endsStream: Bool) {
+    func responseArrived(
+        head: UnsafeRawBufferPointer,
+        inboundBodyFraming: InboundBodyFraming,
+        isFinal: Bool,
+        endsStream: Bool
+    ) {
         if isFinal {
-            self.begin(head, body, endsStream: endsStream)
+            self.begin(head, inboundBodyFraming, endsStream: endsStream)
         } else {
             self.delegate?.bufferInbound(head)
             self.enqueueEvents(.readable)
@@ -164,7 +169,7 @@ package class MessageStream {
 
     private func begin(_ head: UnsafeRawBufferPointer, _ body: InboundBodyFraming, endsStream: Bool) {
         self.delegate?.bufferInbound(head)
-        self.body = body
+        self.inboundBodyFraming = body
         // In a client session, the tunnel starts when the response accepts it.
         if !self.owner.isServer { self.isTunnel = body == .tunnel }
         self.inboundState = endsStream ? .complete : .body
@@ -172,7 +177,7 @@ package class MessageStream {
     }
 
     /// Handles the end of a header or trailer section.
-    func sectionEnded(_ section: HeaderSection, endsStream: Bool) {
+    func headerSectionEnded(_ section: HeaderSection, endsStream: Bool) {
         do throws(HeaderSection.Violation) {
             try section.finish(self, endsStream: endsStream)
         } catch {
@@ -199,7 +204,7 @@ package class MessageStream {
             return
         }
         do throws(HeaderSectionError) {
-            try self.body.append(data, to: delegate)
+            try self.inboundBodyFraming.append(data, to: delegate)
             self.unconsumedBytes += data.count
             self.enqueueEvents(.readable)
         } catch {
@@ -216,7 +221,7 @@ package class MessageStream {
             if self.inboundState == .section { throw .missingPseudoHeader }
             return
         }
-        try self.body.end(trailers: trailers, to: delegate)
+        try self.inboundBodyFraming.end(trailers: trailers, to: delegate)
         self.inboundState = .complete
         self.enqueueEvents([.readable, .complete])
     }
@@ -231,18 +236,18 @@ package class MessageStream {
 
     /// Whether all of Content-Length has arrived, even if the stream has not ended.
     package var hasReceivedFullBody: Bool {
-        self.inboundState == .complete || (self.inboundState == .body && self.body.isComplete)
+        self.inboundState == .complete || (self.inboundState == .body && self.inboundBodyFraming.isComplete)
     }
 
     /// Whether the inbound message has ended.
-    package var isMessageComplete: Bool { self.inboundState == .complete }
+    package var isInboundMessageComplete: Bool { self.inboundState == .complete }
 
     /// Reopens the window after the delegate has consumed everything it buffered.
     package func inboundBytesConsumed() {
         let count = self.unconsumedBytes
         self.unconsumedBytes = 0
         guard count > 0, self.inboundState == .body, !self.isFinished else { return }
-        if self.owner.isServer, self.window.recordConsumed(count) { self.widenWindow() }
+        if self.owner.isServer, self.receiveWindow.recordConsumed(count) { self.widenWindow() }
         self.consume(count)
     }
 

@@ -16,7 +16,7 @@ package class MultiplexedSession {
     package final private(set) var streams: [MessageStream] = []
     /// The streams with undelivered events.
     private final var streamsWithEvents: [MessageStream] = []
-    private final var isDispatching = false
+    private final var isDispatchingEvents = false
     /// The streams to reset once their output has been flushed.
     final var pendingResets: [MessageStream] = []
 
@@ -26,7 +26,7 @@ package class MultiplexedSession {
     /// Whether new requests are rejected.
     package final var rejectsNewStreams = false
     /// The abuse for which the connection was closed, if any.
-    package final internal(set) var abuse: ClientAbuse?
+    package final internal(set) var detectedAbuse: ClientAbuse?
     /// Whether all further input is ignored.
     final var ignoresInput = false
 
@@ -45,8 +45,8 @@ package class MultiplexedSession {
 
     /// Delivers pending events to the stream delegates, which may call into the session.
     package final func dispatchEvents() {
-        guard !self.isDispatching else { return }
-        self.isDispatching = true
+        guard !self.isDispatchingEvents else { return }
+        self.isDispatchingEvents = true
         var index = 0
         while index < self.streamsWithEvents.count {
             let stream = self.streamsWithEvents[index]
@@ -58,7 +58,7 @@ package class MultiplexedSession {
             delegate?.streamChanged(events)
         }
         self.streamsWithEvents.removeAll(keepingCapacity: true)
-        self.isDispatching = false
+        self.isDispatchingEvents = false
     }
 
     /// Queues events for a stream's delegate.
@@ -79,7 +79,7 @@ package class MultiplexedSession {
     }
 
     final func register(_ stream: MessageStream) {
-        stream.sessionIndex = self.streams.count
+        stream.indexInSession = self.streams.count
         self.streams.append(stream)
     }
 
@@ -87,18 +87,18 @@ package class MultiplexedSession {
     final func streamClosed(_ stream: MessageStream, _ code: HTTP2ErrorCode) {
         guard stream.closeCode == nil else { return }
         stream.closeCode = code
-        self.recordEnd(of: stream)
+        self.updateRapidResetLimiter(of: stream)
         stream.isFinished = true
         let last = self.streams.removeLast()
         if last !== stream {
-            self.streams[stream.sessionIndex] = last
-            last.sessionIndex = stream.sessionIndex
+            self.streams[stream.indexInSession] = last
+            last.indexInSession = stream.indexInSession
         }
         self.enqueueEvents(stream, .closed)
     }
 
     /// Counts malformed requests, and those cancelled before their response started, against the reset limit.
-    private final func recordEnd(of stream: MessageStream) {
+    private final func updateRapidResetLimiter(of stream: MessageStream) {
         guard self.isServer, !self.ignoresInput else { return }
         guard stream.inboundState == .malformed || (!stream.isFinished && stream.outboundState == .pending) else {
             self.resetLimiter.recordCompletion()
@@ -120,7 +120,7 @@ package class MultiplexedSession {
     /// If the client's request is unfinished or malformed, the stream is reset after flushing. Tunnels stay open until
     /// ended.
     final func markSent(_ stream: MessageStream) {
-        stream.isSent = true
+        stream.isOutboundMessageSent = true
         guard self.isServer, stream.inboundState != .complete else { return }
         if !stream.isTunnel || stream.isTunnelEnded || stream.inboundState == .malformed {
             self.resetWhenFlushed(stream)

@@ -10,7 +10,7 @@ import Statistics
 
 /// Shares bans and offenses with other members, persists bans, and executes ban commands.
 final class BanService: Service {
-    private static let topic = MemberRPC.Topic("offenses")
+    private static let offensesTopic = MemberRPC.Topic("offenses")
 
     private struct Message: Packable, Sendable {
         var offenses: [OffenseReport] = []
@@ -42,7 +42,7 @@ final class BanService: Service {
             TableReplicator(banTable.networkBans, name: "banned-networks", part)
         )
         self.listRefresher = BanListRefresher(banTable, client: client, logger: part.logger)
-        part.rpc.handle(Self.topic) { (message: Message) in
+        part.rpc.handle(Self.offensesTopic) { (message: Message) in
             banTable.receive(message.offenses, now: WallClock.milliseconds)
             return NoContent()
         }
@@ -79,7 +79,7 @@ final class BanService: Service {
     private func sendOffenses() async {
         let message = Message(offenses: self.banTable.takeUnreportedOffenses())
         guard !message.offenses.isEmpty else { return }
-        _ = await self.rpc.call(Self.topic, message, for: NoContent.self)
+        _ = await self.rpc.call(Self.offensesTopic, message, for: NoContent.self)
     }
 
     /// Logs new bans at `info`, because the dashboard shows higher levels to every viewer.
@@ -109,15 +109,15 @@ final class BanService: Service {
 }
 
 extension BanService: BanAdmin {
-    func report(client: String?, most: Int) async -> BansDocument? {
+    func report(client: String?, maxCount: Int) async -> BansDocument? {
         var (report, records) = (BansDocument(), [SharedTableRecord]())
         guard let client else {
             self.withRecords { part in
                 report.count += part.count
-                let oldest = records.count < most ? 0 : records.last?.entry.time ?? .max
+                let oldest = records.count < maxCount ? 0 : records.last?.entry.time ?? .max
                 records = Array(
                     (records + part.filter { $0.entry.time > oldest }).sorted { $0.entry.time > $1.entry.time }.prefix(
-                        most
+                        maxCount
                     )
                 )
             }
@@ -131,7 +131,7 @@ extension BanService: BanAdmin {
         var record = self.banTable.entry(of: subject, now: now).map { SharedTableRecord(subject.key, $0) }
         if case .network(let network) = subject {
             let address = IPAddress(client) ?? network.address
-            record = record ?? self.banTable.record(for: address, now: now)
+            record = record ?? self.banTable.activeRecord(for: address, now: now)
             report.lists = self.listRefresher.report(
                 self.configuredLists.filter { self.banTable.blocklist($0).contains(address) }
             )
@@ -154,7 +154,7 @@ extension BanService: BanAdmin {
         }
         let end = now + (request.duration?.nanoseconds ?? 0) / 1_000_000
         let reason = request.reason.isEmpty ? "by an operator" : TextSanitizer.sanitize(request.reason, maxBytes: 200)
-        let record = self.banTable.set(subject, until: end, limit: request.limit ?? 0, reason: reason, now: now)
+        let record = self.banTable.setBan(subject, until: end, limit: request.limit ?? 0, reason: reason, now: now)
         let replicator =
             self.banTable.table(of: subject) === self.banTable.clientBans
             ? self.replicators.clients : self.replicators.networks
@@ -163,7 +163,7 @@ extension BanService: BanAdmin {
             metadata: ["client": "\(subject.text)", "reason": "\(reason)"]
         )
         await replicator.send(record.map { [$0] } ?? [])
-        return await replicator.write().map { .notPersisted($0) } ?? .done
+        return await replicator.saveIfChanged().map { .notPersisted($0) } ?? .done
     }
 
     /// Returns the reason a client may not be banned, if any.

@@ -11,8 +11,8 @@ final class RequestInspectionService: Service {
     /// The interval for collecting counts from the event loops.
     private static let interval = Duration.seconds(2)
     /// An `apus tail` session ends if it is not polled for this long.
-    private static let watchTimeout = Duration.seconds(5)
-    private static let maxWatches = 32
+    private static let tailSessionTimeout = Duration.seconds(5)
+    private static let maxTailSessions = 32
     /// The maximum number of `apus top` entries per list and minute sent to another member.
     private static let maxEntriesSentToPeers = 100
 
@@ -34,7 +34,7 @@ final class RequestInspectionService: Service {
             while (try? await Task.sleep(for: Self.interval)) != nil {
                 await self.collectTopTraffic()
                 self.watches.withLockedValue { watches in
-                    let left = watches.filter { .now - $0.value.asked < Self.watchTimeout }
+                    let left = watches.filter { .now - $0.value.asked < Self.tailSessionTimeout }
                     if left.count < watches.count { self.proxy.setRequestWatches(left.values.map(\.watch)) }
                     watches = left
                 }
@@ -53,7 +53,7 @@ final class RequestInspectionService: Service {
     private func localSample(_ filter: RequestFilter) -> RequestSample {
         let watch = self.watches.withLockedValue { watches -> RequestWatch? in
             let known = watches[filter]?.watch
-            guard known != nil || watches.count < Self.maxWatches else { return nil }
+            guard known != nil || watches.count < Self.maxTailSessions else { return nil }
             let watch = known ?? RequestWatch(filter)
             watches[filter] = (watch, .now)
             if known == nil { self.proxy.setRequestWatches(watches.values.map(\.watch)) }
@@ -79,10 +79,10 @@ extension RequestInspectionService: RequestInspector {
         return all
     }
 
-    func top(most: Int) async -> TopReport {
+    func top(maxCount: Int) async -> TopReport {
         await self.collectTopTraffic()
         let others = await self.rpc.call(Self.topics.top, NoContent(), for: TopTrafficHistory.self)
         let all = others.values.reduce(into: self.topHistory.withLockedValue { $0 }) { $0.add($1) }
-        return TopReport(all, missingMembers: self.rpc.unresponsiveMembers(among: others.keys), most: most)
+        return TopReport(all, missingMembers: self.rpc.unresponsiveMembers(among: others.keys), maxCount: maxCount)
     }
 }

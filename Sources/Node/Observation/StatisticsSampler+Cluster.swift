@@ -34,10 +34,10 @@ extension StatisticsSampler {
         let others = await round
         (overview.unresponsiveMembers, overview.outdatedMembers) = (others.unresponsive, others.outdated)
         overview.members.setTraffic([(name, local.traffic)] + others.reports.map { ($0, $1.traffic) })
-        local.begin(as: name)
+        local.beginClusterTotal(as: name)
         if let member = query.member, member != name {
             local = others.reports.first?.report ?? NodeReport()
-            local.begin(as: member)
+            local.beginClusterTotal(as: member)
         } else {
             for (member, report) in others.reports { local.add(report, of: member) }
         }
@@ -57,7 +57,7 @@ extension StatisticsSampler {
     }
 
     /// The delay in milliseconds after a traffic history interval ends until all nodes have recorded it.
-    private static let settlingTime: UInt64 = 1_500
+    private static let recordingDelayMilliseconds: UInt64 = 1_500
 
     /// Returns the traffic history of the last 15 minutes.
     func timeSeries(_ query: TimeSeriesQuery, at node: LocalNode) async -> TimeSeriesSet {
@@ -86,7 +86,7 @@ extension StatisticsSampler {
             timeSeries.add(other)
         }
         // Some members may not have recorded the latest step yet, so leave it for the next query.
-        let settled = max(Self.settlingTime, WallClock.milliseconds) - Self.settlingTime
+        let settled = max(Self.recordingDelayMilliseconds, WallClock.milliseconds) - Self.recordingDelayMilliseconds
         timeSeries.truncate(from: settled / (UInt64(TrafficHistory.stepSeconds) * 1_000))
         return timeSeries
     }

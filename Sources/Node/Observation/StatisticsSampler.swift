@@ -15,9 +15,9 @@ final class StatisticsSampler: Service {
     /// The maximum age of statistics sent to a watching client, scaled by the cost of sampling.
     ///
     /// Sampling thousands of backends every second would use much of a CPU.
-    static func maxAge(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
+    static func maxSampleAge(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
     /// How long the faster sampling rate continues after a client's last statistics query.
-    private static let watchTimeout = Duration.seconds(30)
+    private static let fastSamplingDuration = Duration.seconds(30)
     /// The length of a history step in milliseconds.
     private static let stepMilliseconds = UInt64(TrafficHistory.stepSeconds) * 1_000
 
@@ -32,7 +32,7 @@ final class StatisticsSampler: Service {
         /// that never had a request omit their backends.
         var packedReport: [[UInt8]] = []
         /// The time at which fast sampling ends unless a client queries statistics again.
-        var watchedUntil = Duration.zero
+        var fastSamplingUntil = Duration.zero
         /// The sample in progress, which concurrent callers share.
         var sampleTask: Task<Void, Never>?
         /// The duration of the last sample.
@@ -61,9 +61,9 @@ final class StatisticsSampler: Service {
                 let rest = Self.stepMilliseconds - WallClock.milliseconds % Self.stepMilliseconds
                 guard (try? await Task.sleep(for: .milliseconds(Int64(rest)))) != nil else { return }
                 await self.sample()
-                let number = TrafficHistory.lastStep(at: WallClock.milliseconds)
+                let number = TrafficHistory.lastCompleteStep(at: WallClock.milliseconds)
                 self.state.withLockedValue { state in
-                    guard let last = state.rateMeter.last else { return }
+                    guard let last = state.rateMeter.latestSample else { return }
                     state.history.add(state.rateMeter.currentRates, of: last.subjects, step: number)
                 }
             }
@@ -74,7 +74,7 @@ final class StatisticsSampler: Service {
 
     /// Returns this node's statistics, cached for about one second, or up to five if many backends make sampling slow.
     func report() async -> NodeReport {
-        if self.markWatched() { await self.sample() }
+        if self.extendFastSampling() { await self.sample() }
         // A sample that started before this query may have stored no full report, so sample again.
         if self.state.withLockedValue({ $0.report == nil }) { await self.sample() }
         return self.currentReport
@@ -95,7 +95,7 @@ final class StatisticsSampler: Service {
         guard let query = Packer.value(StatisticsQuery.self, in: query) else { return nil }
         switch query.content {
         case .report:
-            if self.markWatched() { Task { await self.sample() } }
+            if self.extendFastSampling() { Task { await self.sample() } }
             return Packer.bytes(self.currentReport)
         case .timeSeries:
             let backend = query.backend.map { TrafficSubject(.backend, query.pool ?? "", $0) }
@@ -107,11 +107,11 @@ final class StatisticsSampler: Service {
     }
 
     /// Extends fast sampling after a client's query, and returns whether a new sample is needed.
-    private func markWatched() -> Bool {
+    private func extendFastSampling() -> Bool {
         self.state.withLockedValue { state in
-            state.watchedUntil = Self.now + Self.watchTimeout
-            guard state.report != nil, let last = state.rateMeter.last else { return true }
-            return Self.now - last.time > Self.maxAge(cost: state.sampleDuration)
+            state.fastSamplingUntil = Self.now + Self.fastSamplingDuration
+            guard state.report != nil, let last = state.rateMeter.latestSample else { return true }
+            return Self.now - last.time > Self.maxSampleAge(cost: state.sampleDuration)
         }
     }
 
@@ -119,7 +119,7 @@ final class StatisticsSampler: Service {
         let (whole, packed, rateMeter) = self.state.withLockedValue { ($0.report, $0.packedReport, $0.rateMeter) }
         var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.originErrors = self.sourceErrors.withLockedValue { $0 }
-        report.messages = NodeLog.shared.recent.all.map { message in
+        report.messages = NodeLog.shared.recentMessages.all.map { message in
             LoggedMessage(time: message.time, level: message.level.rawValue, text: message.text)
         }
         return report
@@ -152,7 +152,7 @@ final class StatisticsSampler: Service {
 
     private func takeSample() async {
         let start = Self.now
-        let isWatched = self.state.withLockedValue { start < $0.watchedUntil }
+        let isWatched = self.state.withLockedValue { start < $0.fastSamplingUntil }
         var (counted, pools, packed) = (CounterSampleBuilder(), [PoolReport](), [[UInt8]]())
         var report = await self.proxy.report(includesAllBackends: isWatched) { some in
             counted.add(some)

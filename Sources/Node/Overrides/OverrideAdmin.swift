@@ -54,7 +54,7 @@ extension OverrideReport {
         case .presence: (self.change, self.weight) = (.added, backendOverride.value.map { Int($0) })
         }
         self.createdAt = Double(backendOverride.time.milliseconds) / 1_000
-        self.expiresSeconds = backendOverride.timeLeft(wall: now).map { Double($0) / 1_000 }
+        self.secondsUntilExpiry = backendOverride.remainingMilliseconds(wall: now).map { Double($0) / 1_000 }
         self.endsWithAddress = endsWithAddress
     }
 }

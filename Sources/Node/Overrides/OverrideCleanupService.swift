@@ -56,7 +56,7 @@ final class OverrideCleanupService: Service {
         for (pool, overrides) in Dictionary(grouping: ending, by: \.subject.pool) {
             let left = self.discovery.unlistedBackends(Set(overrides.map(\.subject.backend)), of: pool)
             for subject in overrides.map(\.subject) where left.contains(subject.backend) {
-                gone[subject] = ClusterKeys.backend(subject.backend, of: pool)
+                gone[subject] = GossipIdentifiers.backend(subject.backend, of: pool)
             }
         }
         return gone

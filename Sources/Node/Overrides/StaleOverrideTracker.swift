@@ -8,24 +8,24 @@ struct StaleOverrideTracker {
     /// How long a backend must be missing from service discovery before its overrides are removed.
     static let gracePeriod = Duration.seconds(20)
 
-    private struct Absence {
+    private struct MissingBackend {
         /// The time at which the backend disappeared from this node's discovery.
         var since: Duration
         /// The time at which another member last reported the backend.
         var lastReported: Duration?
     }
 
-    private var absences: [BackendOverride.Subject: Absence] = [:]
+    private var missingBackends: [BackendOverride.Subject: MissingBackend] = [:]
     private var subjectsByBackend: [BackendKey: Set<BackendOverride.Subject>] = [:]
 
     /// Whether any missing backend is being tracked.
-    var isWatching: Bool { !subjectsByBackend.isEmpty }
+    var hasMissingBackends: Bool { !subjectsByBackend.isEmpty }
 
     /// Records the backends in another member's load report.
     mutating func observe(_ counts: [LoadReport.BackendCount], at now: Duration) {
-        guard isWatching else { return }
+        guard hasMissingBackends else { return }
         for count in counts {
-            for subject in subjectsByBackend[count.key] ?? [] { absences[subject]?.lastReported = now }
+            for subject in subjectsByBackend[count.key] ?? [] { missingBackends[subject]?.lastReported = now }
         }
     }
 
@@ -33,9 +33,9 @@ struct StaleOverrideTracker {
     ///
     /// - Returns: The subjects of the overrides that are now stale.
     mutating func update(_ gone: [BackendOverride.Subject: BackendKey], at now: Duration) -> [BackendOverride.Subject] {
-        absences = gone.reduce(into: [:]) { $0[$1.key] = absences[$1.key] ?? Absence(since: now) }
+        missingBackends = gone.reduce(into: [:]) { $0[$1.key] = missingBackends[$1.key] ?? MissingBackend(since: now) }
         subjectsByBackend = gone.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
-        return absences.filter { _, absence in
+        return missingBackends.filter { _, absence in
             // A member keeps reporting a removed backend for a while.
             let isReported =
                 absence.lastReported.map { now - $0 < Self.gracePeriod - LoadReport.removedBackendReportTime } ?? false

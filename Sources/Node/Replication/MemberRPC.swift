@@ -27,10 +27,10 @@ final class MemberRPC: Sendable {
     }
 
     private let configuredName: String
-    private let hasKey: Bool
+    private let hasClusterKey: Bool
     private let state = NIOLockedValueBox(State())
 
-    init(node name: String, hasKey: Bool) { (self.configuredName, self.hasKey) = (name, hasKey) }
+    init(node name: String, hasClusterKey: Bool) { (self.configuredName, self.hasClusterKey) = (name, hasClusterKey) }
 
     func setCluster(_ cluster: ClusterService) { self.state.withLockedValue { $0.cluster = cluster } }
 
@@ -52,7 +52,7 @@ final class MemberRPC: Sendable {
 
     /// The sorted names of the live members that can receive RPC requests.
     var peers: [String] {
-        self.liveMembers.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.queryTopics }.map(
+        self.liveMembers.filter { self.hasClusterKey && $0.protocolNumber ?? 0 >= GossipProtocol.queryTopics }.map(
             \.identity.name
         )
     }
@@ -77,7 +77,7 @@ final class MemberRPC: Sendable {
     /// Dispatches a request to its handler, or returns nil for an unknown topic.
     func handle(_ request: [UInt8]) -> [UInt8]? {
         let found = self.state.withLockedValue { $0.handlers.first { request.starts(with: $0.key.requestPrefix) } }
-        guard self.hasKey, let (topic, handler) = found else { return nil }
+        guard self.hasClusterKey, let (topic, handler) = found else { return nil }
         return handler(Array(request.dropFirst(topic.requestPrefix.count)))
     }
 

@@ -43,7 +43,7 @@ struct SharedServices: Sendable {
         extended.requests = self.requests
         extended.rollouts = self.rollouts
         extended.overview = { query in
-            async let rollouts = self.rollouts.summary()
+            async let rollouts = self.rollouts.dashboardReport()
             var overview = await sources.overview(query)
             overview?.rollouts = await rollouts
             return overview

@@ -75,11 +75,11 @@ final class TableReplicator: Sendable {
                     continue
                 }
                 writtenIn = rounds
-                _ = await self.write()
+                _ = await self.saveIfChanged()
             }
         }
         // Use a new task, because a cancelled one cannot wait for the write.
-        _ = await Task { await self.write() }.value
+        _ = await Task { await self.saveIfChanged() }.value
     }
 
     // MARK: Members
@@ -94,7 +94,7 @@ final class TableReplicator: Sendable {
         await withDiscardingTaskGroup { group in
             for await _ in self.table.updates {
                 // An unresponsive member must not delay updates to the others.
-                group.addTask { await self.send(self.table.takeUnsent()) }
+                group.addTask { await self.send(self.table.takeUnsentRecords()) }
                 group.addTask { await alongside() }
                 // Each push needs a connection per member, so larger clusters batch for longer.
                 try? await Task.sleep(for: .milliseconds(max(200, 4 * self.rpc.peers.count)))
@@ -131,15 +131,15 @@ final class TableReplicator: Sendable {
     // MARK: Persistence
 
     /// Writes the file if the table has changed, and returns the error message on failure.
-    func write() async -> String? { await self.writeQueue.run { await self.performWrite() } ?? nil }
+    func saveIfChanged() async -> String? { await self.writeQueue.run { await self.performSave() } ?? nil }
 
-    private func performWrite() async -> String? {
+    private func performSave() async -> String? {
         let (table, path, changes) = (self.table, self.path, self.table.writeCount)
         guard self.state.withLockedValue({ $0.savedChangeCount }) != changes else { return nil }
         var reason: String?
         do {
             try await NIOThreadPool.singleton.runIfActive {
-                let bytes = table.fileBytes
+                let bytes = table.serializedFile
                 self.state.withLockedValue { $0.fileSize = bytes.count }
                 try FileOperations.replace(path, with: bytes, isPrivate: true)
             }

@@ -17,7 +17,7 @@ final class BundleCache: Sendable {
     /// How long a bundle that is on disk stays in memory after a member fetched a chunk.
     private static let storedBundleRetention = Duration.seconds(2)
     /// How long to wait for progress from one member before trying the next.
-    private static let sourceTimeout = Duration.seconds(5)
+    private static let peerStallTimeout = Duration.seconds(5)
 
     private struct Chunk: Packable, Sendable {
         var hash = ""
@@ -65,7 +65,7 @@ final class BundleCache: Sendable {
     }
 
     /// Evicts idle bundles, except those in `hashes` that are not on disk.
-    func sweep(keeping hashes: Set<String>) {
+    func evictIdleBundles(keeping hashes: Set<String>) {
         self.state.withLockedValue {
             $0.cached = $0.cached.filter { $0.value.isNeeded || hashes.contains($0.key) && !$0.value.isStored }
         }
@@ -80,7 +80,7 @@ final class BundleCache: Sendable {
     }
 
     /// Appends a chunk to a bundle, ignoring bytes that were already received.
-    func add(_ bytes: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
+    func appendChunk(_ bytes: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
         let rejection = self.state.withLockedValue { state -> String? in
             if state.cached[hash] == nil, state.cached.count >= Self.limits.count {
                 guard
@@ -96,7 +96,9 @@ final class BundleCache: Sendable {
             guard offset >= 0, offset <= cached.bytes.count else {
                 return "a chunk of the upload is missing; try again"
             }
-            guard offset + bytes.count <= ConfigurationBundle.maxPackedSize else { return "the configuration files are too large" }
+            guard offset + bytes.count <= ConfigurationBundle.maxPackedSize else {
+                return "the configuration files are too large"
+            }
             if !cached.isWhole { cached.bytes += bytes.dropFirst(cached.bytes.count - offset) }
             return nil
         }
@@ -139,7 +141,7 @@ final class BundleCache: Sendable {
             let (name, request) = (sources.first ?? other ?? "", Chunk(hash: hash, offset: offset))
             let chunk = await self.rpc.call(Self.topic, request, of: [name], for: Chunk.self)[name]
             if let chunk, !chunk.bytes.isEmpty || chunk.isLast,
-                (try? self.add(chunk.bytes, at: offset, of: hash)) != nil
+                (try? self.appendChunk(chunk.bytes, at: offset, of: hash)) != nil
             {
                 guard chunk.isLast else {
                     (progress, since, delay) = (.now, .now, .zero)
@@ -147,7 +149,7 @@ final class BundleCache: Sendable {
                 }
                 if let whole = await self.localBundle(hash) { return whole }
             }
-            if .now - since >= Self.sourceTimeout { (sources, since) = (sources.dropFirst(), .now) }
+            if .now - since >= Self.peerStallTimeout { (sources, since) = (sources.dropFirst(), .now) }
             other = self.rpc.peers.randomElement()
             delay = min(delay + .milliseconds(50), .milliseconds(400))
             try? await Task.sleep(for: delay)

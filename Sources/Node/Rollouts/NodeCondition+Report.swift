@@ -37,7 +37,7 @@ extension NodeCondition {
             let counts = [failed, refused, listener.handshakeFailures].map { $0.values.reduce(0, +) }
             counted.failures += counts[0]
             counted.rejections += counts[1] + counts[2]
-            counted.requests += listener.kind == "http" ? counts.reduce(0, +) : listener.accepted
+            counted.requests += listener.kind == "http" ? counts.reduce(0, +) : listener.acceptedConnections
             counted.reasons.merge(failed.merging(refused, uniquingKeysWith: +), uniquingKeysWith: +)
             counted.reasons["handshake"] = counts[2]
             self.outcomes = self.outcomes + counted

@@ -66,7 +66,7 @@ final class RolloutAgent: Sendable {
     func waitUntilJoined() async { await self.components.readiness.waitForStartupOrShutdown() }
 
     /// Records that the rollout history was synced from the members, or that none responds.
-    func markCaughtUp() {
+    func markHistorySynced() {
         self.state.withLockedValue { $0.isCaughtUp = true }
         self.wake()
     }
@@ -94,7 +94,7 @@ final class RolloutAgent: Sendable {
                 }
                 guard isDue else { continue }
                 counted = .now
-                self.bundles.sweep(keeping: Set([running?.revision.hash].compactMap(\.self)))
+                self.bundles.evictIdleBundles(keeping: Set([running?.revision.hash].compactMap(\.self)))
                 self.wake()
             }
         }
@@ -135,7 +135,7 @@ final class RolloutAgent: Sendable {
             let errors = await self.activate(known.desiredRevision, of: known.history.current, &work)
             work.lastFailure = errors.isEmpty ? nil : (known.desiredRevision, .now)
             self.state.withLockedValue { state in
-                state.standing.errors = Self.shortened(errors)
+                state.standing.errors = Self.truncatedErrors(errors)
                 if let running = known.runningRollout, running.revision == known.desiredRevision {
                     state.standing.validatedRolloutID = running.id
                 }
@@ -149,11 +149,11 @@ final class RolloutAgent: Sendable {
         }
         let errors = await self.validate(running, &work)
         self.state.withLockedValue {
-            ($0.standing.validatedRolloutID, $0.standing.errors) = (running.id, Self.shortened(errors))
+            ($0.standing.validatedRolloutID, $0.standing.errors) = (running.id, Self.truncatedErrors(errors))
         }
     }
 
-    private static func shortened(_ errors: [String]) -> [String] {
+    private static func truncatedErrors(_ errors: [String]) -> [String] {
         errors.prefix(20).map { TextSanitizer.sanitize($0, maxBytes: 600) }
     }
 
@@ -174,14 +174,14 @@ final class RolloutAgent: Sendable {
         let (hosts, able, own) = (Set(rollout.hosts), self.rpc.peers, self.rpc.localName)
         let participants = self.rpc.liveMembers.filter { hosts.contains($0.metadata.host) }.map(\.identity.name)
         let origin = (able + [own]).first { $0 == rollout.origin }
-        return BundleDistributionTree.sources(
+        return BundleDistributionTree.ancestors(
             for: own,
             origin: origin,
             participants: participants.filter(able.contains)
         )
     }
 
-    private func fragment(_ revision: Revision, of rollout: Rollout?) async throws(InvalidConfigurationError)
+    private func loadSharedFragment(_ revision: Revision, of rollout: Rollout?) async throws(InvalidConfigurationError)
         -> SharedFragment
     {
         guard let store = self.store,
@@ -207,7 +207,7 @@ final class RolloutAgent: Sendable {
             Int($0.metadata.instance)
         }
         do throws(InvalidConfigurationError) {
-            let part = try await self.fragment(rollout.revision, of: rollout)
+            let part = try await self.loadSharedFragment(rollout.revision, of: rollout)
             work.validated = (rollout.id, rollout.revision, part)
             let instances = (siblings + [self.instance]).max() ?? 1
             let errors =
@@ -231,7 +231,7 @@ final class RolloutAgent: Sendable {
             if let validated = work.validated.take(), validated.id == rollout?.id, validated.edition == revision {
                 next.fragment = validated.part
             } else if let revision {
-                next.fragment = try await self.fragment(revision, of: rollout)
+                next.fragment = try await self.loadSharedFragment(revision, of: rollout)
             }
         } catch {
             return error.lines

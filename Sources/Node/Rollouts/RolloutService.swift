@@ -14,7 +14,7 @@ import Statistics
 final class RolloutService: Service {
     private static let topic = MemberRPC.Topic("rollouts")
     /// The sync intervals during a rollout and between rollouts.
-    private static let intervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
+    private static let syncIntervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
 
     /// The request and response payload of the RPC that syncs rollout history.
     private struct Message: Packable, Sendable {
@@ -83,13 +83,13 @@ final class RolloutService: Service {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask { await self.agent.run { self.machine.withLockedValue { $0 } } }
-                if self.agent.isParticipating { await self.catchUp() }
+                if self.agent.isParticipating { await self.syncHistoryAtStartup() }
                 var last = ContinuousClock.now
                 while (try? await Task.sleep(
                     for: self.history.current == nil && !self.agent.isParticipating
-                        ? Self.intervals.settled : Self.intervals.running
+                        ? Self.syncIntervals.settled : Self.syncIntervals.running
                 )) != nil {
-                    guard self.history.current?.state == .running || .now - last >= Self.intervals.settled else {
+                    guard self.history.current?.state == .running || .now - last >= Self.syncIntervals.settled else {
                         continue
                     }
                     last = .now
@@ -102,7 +102,7 @@ final class RolloutService: Service {
     /// Fetches the rollout history at startup.
     ///
     /// If no member responds, the local history applies.
-    private func catchUp() async {
+    private func syncHistoryAtStartup() async {
         await self.agent.waitUntilJoined()
         for _ in 0..<50 {
             let isKnown = self.rpc.liveMembers.allSatisfy { $0.protocolNumber != nil }
@@ -110,7 +110,7 @@ final class RolloutService: Service {
             if isKnown, await self.sync(nil).count > 1 { break }
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
-        self.agent.markCaughtUp()
+        self.agent.markHistorySynced()
     }
 
     /// Maps each live node that supports rollouts to its host.
@@ -157,7 +157,7 @@ final class RolloutService: Service {
     /// The redacted report for the dashboard, at most a second old.
     ///
     /// Nil before the first rollout.
-    func summary() async -> RolloutsDocument? {
+    func dashboardReport() async -> RolloutsDocument? {
         guard self.history.current != nil else { return nil }
         let last = self.lastReport.withLockedValue {
             $0.flatMap { .now - $0.time < .milliseconds(900) ? $0.report : nil }
@@ -194,7 +194,7 @@ extension RolloutService: RolloutAdmin {
     }
 
     func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
-        try self.agent.bundles.add(part, at: offset, of: hash)
+        try self.agent.bundles.appendChunk(part, at: offset, of: hash)
     }
 
     func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8] {
@@ -211,16 +211,21 @@ extension RolloutService: RolloutAdmin {
         return bytes
     }
 
-    func begin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64 {
+    func startOrAbortRollout(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError)
+        -> UInt64
+    {
         let outcome = await self.commandQueue.run { () -> Result<UInt64, RolloutCommandError> in
-            do throws(RolloutCommandError) { return .success(try await self.performBegin(subject, options)) } catch {
+            do throws(RolloutCommandError) {
+                return .success(try await self.performStartOrAbort(subject, options))
+            } catch {
                 return .failure(error)
             }
         }
         return try (outcome ?? .failure(RolloutCommandError("too many commands are waiting"))).get()
     }
 
-    private func performBegin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError)
+    private func performStartOrAbort(_ subject: RolloutTarget, _ options: Rollout.Options)
+        async throws(RolloutCommandError)
         -> UInt64
     {
         let statuses = await self.sync(nil)
@@ -236,7 +241,7 @@ extension RolloutService: RolloutAdmin {
             if number == nil {
                 self.updateState { isEnded = $0.abort(by: options.author, clock: WallClock.milliseconds) }
             }
-            if isEnded { return await self.announce() }
+            if isEnded { return await self.broadcastRollout() }
             guard let wanted = number ?? self.history.previousRevision?.number else {
                 throw RolloutCommandError("there is no earlier revision to roll back to")
             }
@@ -260,12 +265,12 @@ extension RolloutService: RolloutAdmin {
             }
         }
         if let rejection { throw RolloutCommandError(rejection) }
-        _ = await self.announce()
+        _ = await self.broadcastRollout()
         return draft.id
     }
 
     /// Sends the current rollout to all members and returns its ID.
-    private func announce() async -> UInt64 {
+    private func broadcastRollout() async -> UInt64 {
         let id = self.history.current?.id ?? 0
         _ = await self.sync(nil)
         return id

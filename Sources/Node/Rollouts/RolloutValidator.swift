@@ -149,7 +149,7 @@ struct RolloutValidator: Sendable {
                 guard let path = part.localPaths[name],
                     let file = try? FileContents(path: path, maxSize: Configuration.fileSizeLimit)
                 else { continue }
-                let lines = YAMLDocument.text(of: file.bytes).components(separatedByASCII: "\n")
+                let lines = YAMLDocument.lenientlyDecodedText(of: file.bytes).components(separatedByASCII: "\n")
                 if let index = lines.firstIndex(where: { $0.prefix { $0 != "#" }.contains(text) }) {
                     return "\(name):\(index + 1): "
                 }

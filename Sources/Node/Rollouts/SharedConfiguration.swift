@@ -17,7 +17,7 @@ package final class SharedConfiguration: Sendable {
     }
 
     /// The configuration at startup.
-    package let initial: Configuration
+    package let initialConfiguration: Configuration
     /// The errors that prevented restoring the previously served revision, if any.
     package let restoreErrors: [String]
     let history: RolloutHistory
@@ -50,7 +50,7 @@ package final class SharedConfiguration: Sendable {
                 errors += error.lines
             }
         }
-        (self.selection, self.initial, self.restoreErrors) = (NIOLockedValueBox(selection), first, errors)
+        (self.selection, self.initialConfiguration, self.restoreErrors) = (NIOLockedValueBox(selection), first, errors)
     }
 
     /// Returns the configuration to apply on a reload.

@@ -33,7 +33,7 @@ final class AuthFile<Content: Sendable>: WatchedFiles {
     }
 
     /// The most recently loaded content.
-    var current: Snapshot { self.snapshotBox.withLockedValue { $0 } }
+    var currentSnapshot: Snapshot { self.snapshotBox.withLockedValue { $0 } }
 
     func load() throws {
         let content = try Self.loadContent(self.path, self.parse)

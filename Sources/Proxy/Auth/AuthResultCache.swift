@@ -26,7 +26,7 @@ final class AuthResultCache: Sendable {
         var pendingCount = 0
         /// Credentials awaiting verification, queued by client address.
         var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.maxPendingPerClient)
-        var files: [WeakFile] = []
+        var files: [WeakAuthFile] = []
         var remoteKeyReferences: [WeakRemoteJWKS] = []
         /// The HTTP client that fetches JWT signing keys from JWKS URLs, or nil until it is first needed.
         var client: HTTPClient?
@@ -36,14 +36,14 @@ final class AuthResultCache: Sendable {
         weak var keys: RemoteJWKS?
     }
 
-    private struct WeakFile {
+    private struct WeakAuthFile {
         weak var file: (any WatchedFiles & AnyObject)?
     }
 
     /// The maximum number of queued verifications.
     ///
     /// A longer queue would outlast any client's timeout.
-    private static let maxPending = 4_096
+    private static let maxPendingVerifications = 4_096
     private static let maxPendingPerClient = 32
     private static let maxEntries = 65_536
     /// The threads that verify credentials.
@@ -94,10 +94,10 @@ final class AuthResultCache: Sendable {
                 state.entries[credential.key] = .pending(others + [completion])
                 return .wait
             case .cached?, nil:
-                guard state.pendingCount < Self.maxPending, state.queue.add(credential, of: client) else {
+                guard state.pendingCount < Self.maxPendingVerifications, state.queue.add(credential, of: client) else {
                     return .complete(nil)
                 }
-                if state.entries.count >= Self.maxEntries { Self.evict(in: &state, now: now) }
+                if state.entries.count >= Self.maxEntries { Self.evictResults(in: &state, now: now) }
                 state.pendingCount += 1
                 state.entries[credential.key] = .pending([completion])
                 return .verify
@@ -122,7 +122,7 @@ final class AuthResultCache: Sendable {
         self.state.withLockedValue { $0.pendingCount -= 1 }
     }
 
-    var hasPendingChecks: Bool { self.state.withLockedValue { $0.pendingCount > 0 } }
+    var hasPendingVerifications: Bool { self.state.withLockedValue { $0.pendingCount > 0 } }
 
     /// Stores a result, and returns the callbacks that wait for it.
     private func store(
@@ -138,14 +138,14 @@ final class AuthResultCache: Sendable {
     }
 
     /// Evicts expired results, or all results if the cache is still full.
-    private static func evict(in state: inout State, now: UInt64) {
-        func keep(_ isKept: (UInt64) -> Bool) {
+    private static func evictResults(in state: inout State, now: UInt64) {
+        func retainEntries(_ isKept: (UInt64) -> Bool) {
             state.entries = state.entries.filter {
                 if case .cached(_, let until) = $0.value { isKept(until) } else { true }
             }
         }
-        keep { now < $0 }
-        if state.entries.count >= Self.maxEntries { keep { _ in false } }
+        retainEntries { now < $0 }
+        if state.entries.count >= Self.maxEntries { retainEntries { _ in false } }
     }
 
     // MARK: Files
@@ -156,7 +156,7 @@ final class AuthResultCache: Sendable {
         read: @escaping @Sendable ([UInt8]) throws -> Content
     ) throws -> AuthFile<Content> {
         let file = try AuthFile(path, parse: read)
-        self.state.withLockedValue { $0.files.append(WeakFile(file: file)) }
+        self.state.withLockedValue { $0.files.append(WeakAuthFile(file: file)) }
         return file
     }
 
@@ -189,7 +189,7 @@ final class AuthResultCache: Sendable {
         return client
     }
 
-    var files: [any WatchedFiles] {
+    var watchedAuthFiles: [any WatchedFiles] {
         self.state.withLockedValue { state in
             state.files.removeAll { $0.file == nil }
             return state.files.compactMap(\.file)

@@ -101,7 +101,7 @@ struct ForwardAuthService: Sendable {
         let head = request.parser.request
         let origin = Array("\(request.client.scheme)://\(Self.host(of: request))".utf8)
         // `OPTIONS *` targets the whole server, so its URL has no path (RFC 9110 section 7.1).
-        let hasPath = head.form != .asterisk && !head.path.isEmpty
+        let hasPath = head.targetForm != .asterisk && !head.path.isEmpty
         if head.method == .options, !hasPath, !head.hasQuery { return (Array("*".utf8), origin) }
         var uri = Array(request.path)
         if head.hasQuery { uri += [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) }
@@ -124,13 +124,13 @@ struct ForwardAuthService: Sendable {
     ]
 
     private func shouldForward(_ field: HeaderField, _ bytes: UnsafeRawBufferPointer) -> Bool {
-        switch field.known {
+        switch field.knownHeader {
         case .host, .contentLength, .transferEncoding, .connection, .keepAlive, .proxyConnection, .te, .upgrade,
             .expect,
             .trailer, .maxForwards:
             return false
         default:
-            guard RequestClient().trusts(field.known) else { return false }
+            guard RequestClient().trusts(field.knownHeader) else { return false }
             let name = String(decoding: field.name.slice(of: bytes), as: UTF8.self).lowercased()
             return self.sentHeaderNames?.contains(name) != false
                 && !Self.excludedHeaders.contains(name.replacing("_", with: "-"))

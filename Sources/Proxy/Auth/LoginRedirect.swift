@@ -14,10 +14,10 @@ enum KnownAuthService {
     /// Recognizes an auth service by its endpoint path, or returns nil if the path is unknown.
     init?(_ service: Route.ForwardAuth) {
         let path = service.path.prefix { $0 != "?" }
-        func ends(_ endings: String...) -> Bool { endings.contains { path.hasSuffix($0) } }
-        if ends("/api/authz/auth-request", "/outpost.goauthentik.io/auth/nginx") {
+        func pathHasSuffix(_ endings: String...) -> Bool { endings.contains { path.hasSuffix($0) } }
+        if pathHasSuffix("/api/authz/auth-request", "/outpost.goauthentik.io/auth/nginx") {
             self = .nginxStyle
-        } else if ends(
+        } else if pathHasSuffix(
             "/api/authz/forward-auth",
             "/api/verify",
             "/outpost.goauthentik.io/auth/traefik",
@@ -65,7 +65,7 @@ struct LoginRedirect: Sendable {
     private let loginURL: String
     private let policy: LoginRedirectPolicy
     /// Endpoint path fragments of the services that require an absolute return URL: Authelia and authentik.
-    private static let absoluteURLServices = ["/api/authz/", "/api/verify", "goauthentik.io/"]
+    private static let absoluteReturnURLEndpoints = ["/api/authz/", "/api/verify", "goauthentik.io/"]
     /// Whether the return URL is only a path.
     ///
     /// If nil, it is a path when the login page has the same origin.
@@ -79,7 +79,7 @@ struct LoginRedirect: Sendable {
             case .path: true
             case .url: false
             // oauth2-proxy accepts absolute URLs only for hosts on its allowlist.
-            case nil: Self.absoluteURLServices.contains { service.path.contains($0) } ? false : nil
+            case nil: Self.absoluteReturnURLEndpoints.contains { service.path.contains($0) } ? false : nil
             }
     }
 

@@ -65,7 +65,7 @@ struct BasicAuthenticator: Authenticator {
             let file = try authCache.loadFile(path) { bytes in
                 try AuthFileValidator.parseUsers(bytes, path).joined(with: written)
             }
-            self.users = { file.current.content }
+            self.users = { file.currentSnapshot.content }
         } else {
             let written = own
             self.users = { written }
@@ -113,7 +113,7 @@ struct JWTAuthenticator: Authenticator {
 
     let authCache: AuthResultCache
     private let keys: @Sendable () -> AuthFile<JWKSet>.Snapshot?
-    private let onUnknownKey: @Sendable () -> Void
+    private let onUnknownSigningKey: @Sendable () -> Void
     private let rules: JWTValidationRules
     private let cookie: [UInt8]?
     private let claims: [Route.HeaderLine]
@@ -131,12 +131,12 @@ struct JWTAuthenticator: Authenticator {
         switch tokens.keys {
         case .file(let path):
             let file = try authCache.loadFile(path) { try AuthFileValidator.parseKeys($0, path) }
-            self.keys = { file.current }
-            self.onUnknownKey = {}
+            self.keys = { file.currentSnapshot }
+            self.onUnknownSigningKey = {}
         case .url(let url):
             let fetched = try authCache.remoteKeySet(at: url)
             self.keys = { fetched.current }
-            self.onUnknownKey = { fetched.scheduleEarlyRefresh() }
+            self.onUnknownSigningKey = { fetched.scheduleEarlyRefresh() }
         }
         self.rules = JWTValidationRules(
             issuers: tokens.issuers,
@@ -172,7 +172,7 @@ struct JWTAuthenticator: Authenticator {
                 (.unavailable("JWKS not fetched yet"), 0)
             }
         }
-        let (rules, claims, onUnknownKey, oidc) = (self.rules, self.claims, self.onUnknownKey, self.oidc)
+        let (rules, claims, onUnknownSigningKey, oidc) = (self.rules, self.claims, self.onUnknownSigningKey, self.oidc)
         // The generation differs per file and reload, so a cached result never applies to other keys.
         let key = self.authCache.cacheKey("token", [Array("\(keys.generation)".utf8), self.rulesDigest, text])
         return PresentedCredential(key: key, client: AuthenticatedClient()) {
@@ -190,7 +190,7 @@ struct JWTAuthenticator: Authenticator {
                 let client = AuthenticatedClient(lines, fallback: token.claim("sub")?.headerValue ?? "")
                 return (.valid(client), UInt64(min(left, Self.cacheLifetimes.good) * 1e9))
             } catch {
-                if error == .unknownKey { onUnknownKey() }
+                if error == .unknownKey { onUnknownSigningKey() }
                 return (.invalid(error.message), Self.cacheLifetimes.bad)
             }
         }

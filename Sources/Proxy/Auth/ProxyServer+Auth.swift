@@ -6,12 +6,12 @@ import NIOPosix
 extension ProxyServer {
     /// Reloads the password and key files that have changed.
     package func reloadAuthFiles() async {
-        let files = self.authCache.files
+        let files = self.authCache.watchedAuthFiles
         guard !files.isEmpty else { return }
         let logger = self.logger
         // File I/O blocks, so use the thread pool.
         try? await NIOThreadPool.singleton.runIfActive {
-            for file in files { Self.logChange(file.refresh(), logger) }
+            for file in files { Self.logChange(file.reloadIfChanged(), logger) }
         }
     }
 

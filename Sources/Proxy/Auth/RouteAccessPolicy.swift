@@ -58,9 +58,9 @@ final class RouteAccessPolicy: Sendable {
 extension CORSRules {
     init(_ cors: Route.CORS) {
         self.init(
-            origins: cors.origins?.map { OriginPattern($0) },
-            methods: cors.methods,
-            headers: cors.headers,
+            allowedOrigins: cors.origins?.map { OriginPattern($0) },
+            allowedMethods: cors.methods,
+            allowedHeaders: cors.headers,
             exposedHeaders: cors.exposedHeaders,
             allowsCredentials: cors.allowsCredentials,
             maxAge: cors.maxAge.map { Int($0.components.seconds) }

@@ -17,7 +17,7 @@ extension SubrequestConnection {
         ended: @escaping (ByteBuffer?) -> Void
     ) {
         let worker = client.worker
-        let connection = SubrequestConnection(eventLoop: worker.eventLoop, ended: ended)
+        let connection = SubrequestConnection(eventLoop: worker.eventLoop, completion: ended)
         let inner = ClientConnection(worker: worker, listener: listener)
         inner.begin(on: connection)
         inner.origin = nil

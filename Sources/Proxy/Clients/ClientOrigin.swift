@@ -21,7 +21,7 @@ final class ClientOrigin: Sendable {
         }
         if proxyHeader?.isSecure == true { peer.isSecure = true }
         if !listener.settings.trustedProxies.isEmpty, listener.settings.trustedProxies.contains(peer.address) {
-            peer.trustedHeaders = listener.settings.headerTrust
+            peer.trustedHeaders = listener.settings.trustedForwardingHeaders
         }
         // A direct client that is not a trusted proxy needs only the socket address.
         guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }

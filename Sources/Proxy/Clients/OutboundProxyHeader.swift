@@ -12,7 +12,7 @@ struct OutboundProxyHeader {
 
     init(addressPair: ProxyProtocolHeader.AddressPair?, version: ProxyProtocolHeader.Version) {
         self.addressPair = addressPair
-        self.header = ByteBuffer(bytes: ProxyProtocolHeader(endpoints: addressPair).bytes(version))
+        self.header = ByteBuffer(bytes: ProxyProtocolHeader(endpoints: addressPair).serialized(version))
     }
 
     /// Returns the header on the first call, and nil afterwards.
@@ -36,7 +36,7 @@ struct PerClientUpstreams {
         if self.entries.contains(where: { $0.pool === pool && $0.route == addressPair }) { return }
         if self.entries.count >= Self.maxEntries {
             let oldest = self.entries.removeFirst()
-            oldest.pool.closeDedicated(route: oldest.route)
+            oldest.pool.closeDedicatedConnections(route: oldest.route)
         }
         self.entries.append((pool, addressPair))
     }
@@ -45,7 +45,7 @@ struct PerClientUpstreams {
     mutating func closeAll() {
         let entries = self.entries
         self.entries = []
-        for (pool, addressPair) in entries { pool.closeDedicated(route: addressPair) }
+        for (pool, addressPair) in entries { pool.closeDedicatedConnections(route: addressPair) }
         self.pinnedConnections?.close()
     }
 }

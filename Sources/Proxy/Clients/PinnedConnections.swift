@@ -67,7 +67,7 @@ extension ClientConnection {
     /// Pins a backend connection to this client once either side starts connection-based authentication.
     func pin(_ upstream: UpstreamHandler) {
         // An HTTP/2 stream is never reused.
-        guard upstream.pinnedTo == nil, !upstream.isStream else { return }
+        guard upstream.pinnedTo == nil, !upstream.isHTTP2Stream else { return }
         if let login = self.pinnedConnections {
             login.add(upstream)
             return

@@ -53,7 +53,7 @@ final class DatagramAcceptor: ConnectionAcceptor {
                     let socket = fcntl(held.descriptor, F_DUPFD_CLOEXEC, 0)
                     guard socket >= 0 else {
                         let address = Endpoint(held.localAddress).text
-                        throw ListeningSocket.Failure(address: address, call: "fcntl", errno: errno)
+                        throw ListeningSocket.Failure(address: address, systemCall: "fcntl", errno: errno)
                     }
                     sockets.append(socket)
                 } else {

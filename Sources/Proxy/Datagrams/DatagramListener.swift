@@ -17,13 +17,13 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// Nanoseconds for which a session keeps using a responsive address that the backend no longer resolves to.
     private static let staleAddressGracePeriod: UInt64 = 90_000_000_000
     /// The maximum number of reads used to empty the socket's queue on close.
-    private static let maxFinalReads = 256
+    private static let maxReadsOnClose = 256
 
     unowned(unsafe) let worker: Worker
     unowned(unsafe) let datagrams: LoopDatagrams
     let listener: LoopListener
     let replySocket: DatagramReplySocket
-    private let isInherited: Bool
+    private let isSocketInherited: Bool
     private let errorLogger: AcceptErrorLogger
     private let initialSettings: UDPSessionSettings
     private var sessions: [DatagramPath: DatagramSession] = [:]
@@ -37,7 +37,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         _ listener: LoopListener,
         settings: UDPSessionSettings,
         socket: CInt,
-        isInherited: Bool,
+        isSocketInherited: Bool,
         on worker: Worker,
         datagrams: LoopDatagrams,
         errorLogger: AcceptErrorLogger
@@ -50,13 +50,13 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         self.replySocket = DatagramReplySocket(socket: socket, isIPv6: isIPv6) { [listener] count in
             listener.metrics.datagrams.countDropped(count, .clientSendFailed)
         }
-        self.isInherited = isInherited
+        self.isSocketInherited = isSocketInherited
         self.errorLogger = errorLogger
         self.initialSettings = settings
         super.init()
         if address?.isUnspecified == true { DatagramSocket.enablePacketInfo(socket, isIPv6: isIPv6) }
         if settings.responsesPerRequest == nil { DatagramSocket.enableGRO(socket) }
-        _ = datagrams.loop.watch(socket, for: self, isShared: isInherited)
+        _ = datagrams.loop.watch(socket, for: self, isShared: isSocketInherited)
     }
 
     /// The UDP session settings from the current configuration.
@@ -145,7 +145,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
 
     func resetIdleTimer(_ session: DatagramSession, now: UInt64) {
         let silence = self.settings.idleTimeout
-        self.worker.timers.set(
+        self.worker.timers.setDeadline(
             session,
             now: now,
             after: self.isDraining ? min(silence, Self.drainIdleTimeout) : silence
@@ -159,12 +159,12 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     func sessionEnded(_ session: DatagramSession, _ end: UDPSessionEndReason) {
         self.worker.timers.remove(session)
         self.unverifiedSessions.remove(session)
-        self.datagrams.loop.retainForIteration(session)
+        self.datagrams.loop.retainUntilIterationEnds(session)
         self.sessions[session.path] = nil
         session.clientSlot?.release()
         self.worker.exchangeCount -= 1
         self.listener.metrics.openConnections -= 1
-        self.listener.metrics.datagrams.countEnd(end)
+        self.listener.metrics.datagrams.countSessionEnd(end)
         self.closeIfDrained()
     }
 
@@ -175,15 +175,15 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     func backendAddressesChanged(_ backend: SharedBackend, now: UInt64) {
         for session in self.sessions.values where session.backendSocket >= 0 && session.backend?.shared === backend {
             if let address = session.address, !backend.isResolved(at: address) {
-                session.addressExpiry = min(session.addressExpiry, now &+ Self.staleAddressGracePeriod)
+                session.staleAddressDeadline = min(session.staleAddressDeadline, now &+ Self.staleAddressGracePeriod)
             }
         }
     }
 
     /// Returns whether a socket error means resource exhaustion, and logs it if so.
-    func isExhausted(by failure: DatagramSocket.Failure) -> Bool {
+    func isResourceExhaustion(by failure: DatagramSocket.Failure) -> Bool {
         // EAGAIN: no ephemeral port is left. ENOSPC: the user's epoll watch limit is reached.
-        guard IOError.exhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno) else {
+        guard IOError.resourceExhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno) else {
             return false
         }
         self.errorLogger.logFailure(IOError(errnoCode: failure.errno, reason: "opening a UDP session socket"))
@@ -199,7 +199,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     func drain(now: UInt64) {
         guard !self.isDraining, !self.isClosed else { return }
         if self.worker.isDraining, self.settings.responsesPerRequest == nil { return }
-        if self.isInherited {
+        if self.isSocketInherited {
             self.datagrams.loop.unwatch(self.replySocket.socket)
         } else if !DatagramSocket.stopReceiving(self.replySocket.socket) {
             self.close(now: now)
@@ -207,7 +207,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         }
         // Empty the receive queue, because the kernel does not redeliver these datagrams to another socket.
         var calls = 0
-        while calls < Self.maxFinalReads, self.receive(now: now) { calls += 1 }
+        while calls < Self.maxReadsOnClose, self.receive(now: now) { calls += 1 }
         self.isDraining = true
         for session in self.sessions.values { self.resetIdleTimer(session, now: now) }
         self.closeIfDrained()
@@ -235,7 +235,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
 extension DatagramListener {
     /// Checks whether a client may start a session, and counts its datagrams as dropped if not.
     private func admit(_ client: IPAddress?, _ arrival: ReceivedDatagrams, now: UInt64) -> LimitOutcome {
-        if self.listener.rejects(client) {
+        if self.listener.rejectIfDeniedOrBanned(client) {
             self.countDropped(arrival.count, .addressDenied)
             return .rejected(.notAccepted)
         }

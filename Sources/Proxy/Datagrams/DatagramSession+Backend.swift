@@ -7,7 +7,7 @@ import Routing
 
 /// Backend selection, sending and failover.
 extension DatagramSession {
-    enum Delivery {
+    enum DeliveryResult {
         /// The datagram was written to the backend socket.
         ///
         /// The value is the errno, or 0 on success.
@@ -19,7 +19,7 @@ extension DatagramSession {
     /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
     ///
     /// `mayRetryFailed` allows failed backends to be retried when no other is left. `send` writes to the given socket.
-    func deliver(mayRetryFailed: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
+    func deliver(mayRetryFailed: Bool, now: UInt64, _ send: (CInt) -> CInt) -> DeliveryResult {
         for _ in 0...TriedIndices.capacity {
             if self.backendSocket < 0, let end = self.connectToBackend(mayRetryFailed: mayRetryFailed, now: now) {
                 return .undeliverable(end)
@@ -39,7 +39,7 @@ extension DatagramSession {
         let mayGoOn = self.handleUnreachable(code, now: now)
         guard let datagram = self.retryDatagram else { return }
         let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
-        var delivery = Delivery.undeliverable(.noBackend)
+        var delivery = DeliveryResult.undeliverable(.noBackend)
         if mayGoOn {
             delivery = self.deliver(mayRetryFailed: false, now: now) { socket in
                 Glibc.send(socket, datagram, datagram.count, flags) < 0 ? errno : 0
@@ -83,7 +83,7 @@ extension DatagramSession {
         if pool !== self.pool { self.move(to: pool, now: now) }
         guard self.backendSocket >= 0, let backend = self.backend else { return }
         let isSilent = self.progress.isBackendSilent(now: now)
-        let isOver = backend.index.map { pool.currentSnapshot.endsSession(at: $0, isSilent: isSilent) } ?? true
+        let isOver = backend.index.map { pool.currentSnapshot.shouldEndUDPSession(at: $0, isSilent: isSilent) } ?? true
         if isOver || self.isAddressStale(of: backend, isSilent: isSilent, now: now) { self.releaseBackend(now: now) }
     }
 
@@ -103,16 +103,17 @@ extension DatagramSession {
 
     /// Whether the backend address was removed from DNS and has either stopped responding or outlived its grace period.
     private func isAddressStale(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
-        guard self.addressExpiry < .max, isSilent || now >= self.addressExpiry, let address = self.address else {
+        guard self.staleAddressDeadline < .max, isSilent || now >= self.staleAddressDeadline, let address = self.address
+        else {
             return false
         }
-        self.addressExpiry = .max
+        self.staleAddressDeadline = .max
         return !backend.shared.isResolved(at: address)
     }
 
     /// Closes the backend socket and releases the lease, if any.
     func releaseBackend(now: UInt64) {
-        self.addressExpiry = .max
+        self.staleAddressDeadline = .max
         guard self.backendSocket >= 0 else { return }
         self.progress.resetResponseTimer()
         self.listener.datagrams.loop.close(self.backendSocket)
@@ -138,7 +139,7 @@ extension DatagramSession {
                 } catch {
                     backend.counts.connectFailures &+= 1
                     _ = consume lease
-                    if self.listener.isExhausted(by: error) { return .resourcesExhausted }
+                    if self.listener.isResourceExhaustion(by: error) { return .resourcesExhausted }
                     self.pool.recordFailure(.backendUnreachable, backend: backend)
                     guard self.triedBackends.insert(backend) else { return .noBackend }
                 }
@@ -190,6 +191,10 @@ extension DatagramSession {
     ///
     /// UDP always hashes the client's address and ignores the pool's `hash_key`.
     private var hashKey: UInt64 {
-        if case .none = self.pool.settings.hashKey { 0 } else { HashKeySource.clientKey(self.path.client.address) }
+        if case .none = self.pool.settings.hashKeySource {
+            0
+        } else {
+            HashKeySource.clientKey(self.path.client.address)
+        }
     }
 }

@@ -33,7 +33,7 @@ final class DatagramSession: SocketSource {
     /// The client's first datagram, buffered for failover until a response arrives.
     var retryDatagram: [UInt8]?
     /// When the session stops using an address that has left DNS, or `UInt64.max` for never.
-    var addressExpiry = UInt64.max
+    var staleAddressDeadline = UInt64.max
     /// The number of backend failures over the whole session.
     var retries = 0
 
@@ -67,8 +67,8 @@ final class DatagramSession: SocketSource {
     /// Forwards the client datagrams in one slot of the batch.
     func forwardToBackend(_ slot: Int, _ arrival: ReceivedDatagrams, now: UInt64) {
         self.revalidateBackend(now: now)
-        self.progress.clientSent(arrival.count, now: now)
-        if self.isUnverified, self.progress.isVerified { self.listener.markVerified(self) }
+        self.progress.recordClientDatagrams(arrival.count, now: now)
+        if self.isUnverified, self.progress.isSourceAddressVerified { self.listener.markVerified(self) }
         self.requestBytes &+= UInt64(arrival.byteCount)
         let batch = self.batch
         switch self.deliver(mayRetryFailed: true, now: now, { batch.forward(slot, arrival, to: $0) }) {
@@ -115,7 +115,7 @@ final class DatagramSession: SocketSource {
         for slot in slots {
             let arrival = batch.receivedDatagrams(slot, batch.controlMessages(slot))
             batch.enqueueResponse(slot, arrival, to: self.path)
-            self.progress.backendSent(arrival.count)
+            self.progress.recordBackendDatagrams(arrival.count)
             self.responseBytes &+= UInt64(arrival.byteCount)
             self.listener.countResponses(arrival)
         }

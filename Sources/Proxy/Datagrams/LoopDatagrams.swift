@@ -12,7 +12,7 @@ final class LoopDatagrams {
     let batch: DatagramBatch
     private var listeners: [DatagramListener] = []
     /// This loop's HTTP/3 endpoints.
-    private var endpoints: [QUICEndpoint] = []
+    private var quicEndpoints: [QUICEndpoint] = []
     private(set) lazy var packetSender = PacketSender(on: self.loop)
 
     /// Starts the event loop; throws `SystemFailure` when descriptors ran out.
@@ -35,7 +35,7 @@ final class LoopDatagrams {
             listener,
             settings: settings,
             socket: socket,
-            isInherited: isInherited,
+            isSocketInherited: isInherited,
             on: worker,
             datagrams: self,
             errorLogger: errorLogger
@@ -46,21 +46,21 @@ final class LoopDatagrams {
 
     /// Removes a closed UDP listener from this event loop.
     func remove(_ listener: DatagramListener) {
-        self.loop.retainForIteration(listener)
+        self.loop.retainUntilIterationEnds(listener)
         self.listeners.removeAll { $0 === listener }
     }
 
-    func add(_ endpoint: QUICEndpoint) { self.endpoints.append(endpoint) }
+    func add(_ endpoint: QUICEndpoint) { self.quicEndpoints.append(endpoint) }
 
     func remove(_ endpoint: QUICEndpoint) {
-        self.loop.retainForIteration(endpoint)
-        self.endpoints.removeAll { $0 === endpoint }
+        self.loop.retainUntilIterationEnds(endpoint)
+        self.quicEndpoints.removeAll { $0 === endpoint }
     }
 
     /// The number of UDP sessions and QUIC handshakes in progress.
     var sessionCount: Int {
         self.listeners.reduce(0) { $0 + $1.sessionCount }
-            + self.endpoints.reduce(0) { $0 + $1.handshakingConnections.count }
+            + self.quicEndpoints.reduce(0) { $0 + $1.handshakingConnections.count }
     }
 
     /// Notifies the listeners that a backend resolves to new addresses.
@@ -70,6 +70,6 @@ final class LoopDatagrams {
 
     func stop(now: UInt64) {
         for listener in self.listeners { listener.close(now: now) }
-        for endpoint in self.endpoints { endpoint.close() }
+        for endpoint in self.quicEndpoints { endpoint.close() }
     }
 }

@@ -9,7 +9,7 @@ struct Attempt: ~Copyable {
     /// The backend connection, set when connecting starts and nil once it closes.
     var connection: UpstreamHandler?
     /// When the request or its last byte was sent, in monotonic nanoseconds; 0 until then.
-    var sentAt: UInt64 = 0
+    var requestSentAt: UInt64 = 0
     /// Whether bytes for the backend wait for a flush.
     var needsFlush = false
     /// Buffered response bytes that form an incomplete head or line.

@@ -30,8 +30,8 @@ extension ClientConnection {
         guard self.closeState == .writing else { return }
         self.closeState = .lingering
         let now = self.worker.now
-        self.setDeadline(.closing, now: now, after: self.lingeringInput?.timeout ?? LingeringInput.lingerTime)
-        self.lingeringInput?.waitBegan(now: now)
+        self.setDeadline(.closing, now: now, after: self.lingeringInput?.timeout ?? LingeringInput.lingerTimeout)
+        self.lingeringInput?.beginWaitingForClient(now: now)
     }
 
     /// Discards input received after the last response.

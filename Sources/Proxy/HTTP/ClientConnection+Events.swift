@@ -45,7 +45,7 @@ extension ClientConnection: ConnectionDelegate {
 
     func becameWritable() { self.writabilityChanged(true) }
 
-    func outputBroke() {
+    func outputFailed() {
         // Writing to the client failed, so the response cannot be delivered.
         self.closeNow()
     }

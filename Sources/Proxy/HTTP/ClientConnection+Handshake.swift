@@ -20,7 +20,7 @@ extension ClientConnection {
         } else {
             let remote = bytes.remoteEndpoint
             self.client = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: self.isSecure)
-            if self.listener.settings.hasProxyPeers { self.setOrigin(proxyHeader: nil) }
+            if self.listener.settings.hasDownstreamProxies { self.setOrigin(proxyHeader: nil) }
             self.clientAddress = self.client.addressString
         }
     }

@@ -68,7 +68,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Whether the connection begins with a PROXY header.
     let expectsProxyHeader: Bool
     /// The listener's client CA generation at the time the connection was accepted.
-    let trustGeneration: UInt32
+    let clientCAGeneration: UInt32
 
     /// The underlying transport; nil before it starts and after it closes.
     var connection: Connection?
@@ -115,7 +115,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.stream = stream
         self.isSecure = tls != nil || stream?.peer.tls != nil
         self.expectsProxyHeader = expectsProxyHeader
-        self.trustGeneration = stream?.peer.trustGeneration ?? listener.trustGeneration
+        self.clientCAGeneration = stream?.peer.clientCAGeneration ?? listener.clientCAGeneration
     }
 
     /// The TLS details of this connection or the stream's parent, if any.
@@ -124,7 +124,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Whether to close after the next response, due to shutdown, listener removal or a change of trusted client
     /// certificates.
     var isDraining: Bool {
-        self.worker.isDraining || self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration
+        self.worker.isDraining || self.listener.isRemoved || self.clientCAGeneration != self.listener.clientCAGeneration
     }
 
     // MARK: Request processing
@@ -335,12 +335,13 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         // Do not schedule a closed connection, or it would leak in the timer wheel.
         guard !self.isDisconnected else { return }
         self.deadlinePurpose = deadlinePurpose
-        self.worker.timers.set(self, now: now, after: nanoseconds)
+        self.worker.timers.setDeadline(self, now: now, after: nanoseconds)
     }
 
     override func deadlineReached(now: UInt64) {
         switch self.deadlinePurpose {
-        case .nextRequest, .closing: if !SlowClientGuard.isStillWriting(self, now: now) { self.closeNow() }
+        case .nextRequest, .closing:
+            if !SlowClientGuard.extendDeadlineIfOutputProgressed(self, now: now) { self.closeNow() }
         case .handshake: self.failHandshake(.timeout)
         case .head: self.reject(.headTimeout, now: now)
         case .exchange: self.exchange?.deadlineReached(now: now)

@@ -65,7 +65,7 @@ extension Exchange {
         if self.isWaiting { self.leaveQueue() }
         let attempt = self.attempt.take()
         let isConnecting = self.stateMachine.upstream == .connecting
-        self.stateMachine.detached()
+        self.stateMachine.upstreamDetached()
         if let attempt { attempt.abandon(isConnecting: isConnecting) }
         if self.extras != nil { Hedge.cancelEarlierAttempt(of: self) }
     }

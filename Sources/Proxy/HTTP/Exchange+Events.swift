@@ -10,9 +10,9 @@ extension Exchange {
 
     /// Opens a connection to the leased backend.
     func connect(to backend: LoopBackend, of pool: LoopPool, now: UInt64) {
-        self.stateMachine.connecting()
+        self.stateMachine.connectStarted()
         // The connect timeout is tracked separately.
-        self.worker.timers.clear(self.connection)
+        self.worker.timers.clearDeadline(self.connection)
         if !pool.connect(backend: backend, for: self) {
             self.perform(Failover.connectFailed(self, .backendUnreachable, now: now), now: now)
         }
@@ -54,7 +54,7 @@ extension Exchange {
     func upstreamBecameWritable() {
         if self.stateMachine.request == .receivingBody {
             let now = self.worker.now
-            self.extras?.uploadRate?.waitBegan(now: now)
+            self.extras?.uploadRateTracker?.beginWaitingForClient(now: now)
             self.setDeadline(now: now)
         }
         self.connection.resumeReading()
@@ -70,7 +70,7 @@ extension Exchange {
     func upstreamHalfClosed() { Tunnel.backendHalfClosed(in: self, now: self.worker.now) }
 
     /// Whether more response data can be accepted from the backend.
-    var isClientWritable: Bool { self.connection.isWritable && self.extras?.compressedBody?.isBusy != true }
+    var isClientWritable: Bool { self.connection.isWritable && self.extras?.compressedBody?.hasPendingWork != true }
 
     // MARK: The client's connection
 
@@ -146,11 +146,11 @@ extension Exchange {
     func clientHalfClosed(now: UInt64) {
         switch self.stateMachine.request {
         case .tunnel: Tunnel.clientHalfClosed(in: self, now: now)
-        case .complete where self.awaitsRecovery: self.respond(self.waitTimeoutReason, now: now)
+        case .complete where self.isWaitingForBackendRecovery: self.respond(self.waitTimeoutReason, now: now)
         // The client may be gone, so give its place in the queue to other requests.
         case .receivingBody where self.isWaiting, .complete where self.isWaiting: self.abort(.clientGone, now: now)
         case .receivingBody where !self.connection.input.isStalled: self.abort(.clientGone, now: now)
-        case .complete where self.pool?.settings.abortsOnClose == true: self.abort(.clientGone, now: now)
+        case .complete where self.pool?.settings.abortsOnClientHalfClose == true: self.abort(.clientGone, now: now)
         case .idle, .receivingBody, .complete: break
         }
     }

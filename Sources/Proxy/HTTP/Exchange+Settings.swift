@@ -54,13 +54,13 @@ extension Exchange {
     ///
     /// It is usually unchanged, and skipping the assignment avoids reference counting.
     func usePool(_ pool: LoopPool) {
-        if self.pool !== pool { self.pool = pool.latestVersion }
+        if self.pool !== pool { self.pool = pool.successorOrSelf }
     }
 
     /// Records when the request or its last byte was sent.
     func recordRequestSent(now: UInt64) {
-        self.record.sentAt = now
-        self.attempt?.sentAt = now
+        self.record.requestSentAt = now
+        self.attempt?.requestSentAt = now
     }
 
     /// The current attempt's backend connection, if any.
@@ -87,7 +87,7 @@ extension Exchange {
     }
 
     /// Sends the last bytes of a response.
-    func writeLast(_ bytes: ByteBuffer) {
+    func writeFinalResponseBytes(_ bytes: ByteBuffer) {
         self.record.bytesOut &+= UInt64(bytes.readableBytes)
         // If the connection closes next, let the close flush them.
         if self.stateMachine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }

@@ -160,7 +160,7 @@ struct ExchangeStateMachine {
     /// Applies the retry rules of the pool or route.
     mutating func apply(_ rules: RetryRules) {
         self.retryRules = rules
-        if rules.includesNonIdempotent { self.isTreatedAsIdempotent = true }
+        if rules.retriesNonIdempotent { self.isTreatedAsIdempotent = true }
     }
 
     /// The client requested an upgrade that will be forwarded to the backend.
@@ -174,12 +174,12 @@ struct ExchangeStateMachine {
     }
 
     /// The request is queued until a backend has capacity.
-    mutating func queued() {
+    mutating func requestQueued() {
         self.upstream = .queued
     }
 
     /// A connection to a backend is being opened.
-    mutating func connecting() {
+    mutating func connectStarted() {
         self.upstream = .connecting
         self.attemptCount += 1
     }
@@ -187,7 +187,7 @@ struct ExchangeStateMachine {
     /// Records that the exchange has a backend connection.
     ///
     /// `reused` is true for a pooled keep-alive connection.
-    mutating func attached(reused: Bool) {
+    mutating func upstreamAttached(reused: Bool) {
         if self.upstream != .connecting { self.attemptCount += 1 }
         self.upstream = .attached(reused: reused)
         self.mayHaveReachedBackend = true
@@ -208,17 +208,17 @@ struct ExchangeStateMachine {
     }
 
     /// The exchange falls back to an earlier connection that already has the whole request.
-    mutating func reattached() {
+    mutating func upstreamReattached() {
         self.upstream = .attached(reused: false)
     }
 
     /// The exchange has no upstream connection any more.
-    mutating func detached() {
+    mutating func upstreamDetached() {
         self.upstream = .none
     }
 
     /// Part of the body was sent without being buffered for a retry.
-    mutating func bodySentWithoutCopy() {
+    mutating func markBodyNotReplayable() {
         self.isReplayable = false
     }
 
@@ -257,7 +257,7 @@ struct ExchangeStateMachine {
     }
 
     /// Whether the failure is due to a reused connection that was closing or refusing streams, not to the backend.
-    func isStale(_ failure: AttemptFailure) -> Bool {
+    func isStaleConnectionFailure(_ failure: AttemptFailure) -> Bool {
         switch failure {
         case .refused: true
         case .closed, .reset: self.upstream == .attached(reused: true)

@@ -163,7 +163,7 @@ final class Exchange {
             var routingContext = routingContext
             routingContext.spentBudget = budget.usedNanoseconds
             return EditedRequestHead.withEdit(path, for: self, raw) { self.findRoute($0, routingContext) }
-                ?? self.prepare(for: self.rejectAmbiguous(request), raw)
+                ?? self.prepare(for: self.rejectAmbiguousRoute(request), raw)
         }
     }
 
@@ -192,7 +192,7 @@ final class Exchange {
         case .actions(let index, let group):
             return self.applyRoute(listener.settings.router.actions(index, group: group), routingContext, token, raw)
         case .needsBody: return BodyRouting.suspend(self, raw, routingContext)
-        case .hasDotSegments, .ambiguous: return self.rejectAmbiguous(self.requestView(raw))
+        case .hasDotSegments, .ambiguous: return self.rejectAmbiguousRoute(self.requestView(raw))
         }
     }
 
@@ -233,12 +233,12 @@ final class Exchange {
         case .loopDetected: return .rejection(RequestRejection(.proxyLoopDetected))
         case .finalRecipient(let response): return .response(response)
         }
-        if case .none = pool.settings.hashKey {
+        if case .none = pool.settings.hashKeySource {
             self.hashKey = 0
         } else {
-            self.hashKey = pool.settings.hashKey.key(self.requestView(raw))
+            self.hashKey = pool.settings.hashKeySource.key(self.requestView(raw))
         }
-        self.stickySession = pool.backendList.sticky.map {
+        self.stickySession = pool.backendList.stickyTable.map {
             SessionAffinity(of: self.requestView(raw), in: $0, of: pool)
         }
         var forwarding = routed
@@ -247,7 +247,7 @@ final class Exchange {
         if self.parser.request.usesConnectionAuth { self.ensureExtras().usesConnectionAuth = true }
         self.requestHead = RequestWriter.write(self, raw, pool, forwarding, upgrade: upgrade, maxForwards: maxForwards)
         if self.responseRules?.compression != nil { CompressionFilter.restoreETags(of: self, raw) }
-        if self.parser.request.framing == .chunked { self.expectTrailers(raw, for: pool) }
+        if self.parser.request.framing == .chunked { self.configureTrailerForwarding(raw, for: pool) }
         if let plan = RetryHandler.policy(for: self, pool) {
             self.stateMachine.apply(plan.rules)
             pool.retryBudget.requestBegan(now: self.record.startedAt)
@@ -268,7 +268,7 @@ final class Exchange {
         case .response(let response): self.respond(response, now: now)
         case .file(let response, let body): body.begin(response, for: self, now: now)
         case .rejection(let rejection):
-            self.skipWholeBody()
+            self.discardBodyIfComplete()
             self.respond(rejection.reason, retryAfter: rejection.retryAfter, now: now)
         case .unrouted(let reason): self.respond(reason, now: now)
         case .suspended:
@@ -282,7 +282,7 @@ final class Exchange {
     }
 
     private func start(in pool: LoopPool, _ forwarding: ForwardingOptions, now: UInt64) {
-        if let length = self.requestBody.announcedLength, length > self.maxBodySize {
+        if let length = self.requestBody.remainingContentLength, length > self.maxBodySize {
             return self.respond(.bodyTooLarge, now: now)
         }
         guard RequestBuffering.begin(self, for: pool) else { return self.dispatch(to: pool, now: now) }
@@ -302,7 +302,7 @@ final class Exchange {
     func pickBackend(from pool: LoopPool, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New requests join the back of the queue; a retry has already waited.
         if self.triedBackends.isEmpty, pool.hasQueuedRequests {
-            if let lease = self.acquireReserved(from: pool, now: now) {
+            if let lease = self.acquireStickyOnlyBackend(from: pool, now: now) {
                 self.send(lease, of: pool, now: now)
             } else {
                 self.enterQueue(of: pool, now: now)
@@ -326,7 +326,7 @@ final class Exchange {
         if !self.needsNewConnection {
             let pooled =
                 pool.hasDedicatedConnections
-                ? pool.leaseDedicated(for: self) : pool.takeIdleConnection(backend: backend)
+                ? pool.takeDedicatedIdleConnection(for: self) : pool.takeIdleConnection(backend: backend)
             if let pooled {
                 self.attach(pooled, pool: pool, now: now)
                 return
@@ -351,7 +351,7 @@ final class Exchange {
         case .invalid(let failure): self.perform(Failover.rejectResponse(self, failure), now: now)
         case .complete:
             // Extra bytes after the response make the connection unsafe to reuse.
-            let isClean = bytes.readableBytes == 0 && !self.responseBody.isAmbiguous
+            let isClean = bytes.readableBytes == 0 && !self.responseBody.hasAmbiguousFraming
             self.finish(nil, isClean: isClean, now: now)
         case .inProgress:
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }

@@ -19,17 +19,19 @@ enum ExchangeDeadline {
 
     /// Returns the action for an expired timeout.
     static func handleExpiry(by exchange: Exchange, now: UInt64) -> Failover.Step {
-        if exchange.awaitsDisk { return .fail(.responseTimeout) }
+        if exchange.isWaitingForDiskIO { return .fail(.responseTimeout) }
         if exchange.isWaiting { return .fail(exchange.waitTimeoutReason) }
         if exchange.stateMachine.isTunnel {
-            return SlowClientGuard.isStillWriting(exchange.connection, now: now) ? .wait : .finish(.tunnelIdle)
+            return SlowClientGuard.extendDeadlineIfOutputProgressed(exchange.connection, now: now)
+                ? .wait : .finish(.tunnelIdle)
         }
         if exchange.stateMachine.response == .receivingBody {
             if !exchange.connection.isWritable {
-                return SlowClientGuard.isStillReading(exchange.connection, now: now) ? .wait : .fail(.clientStalled)
+                return SlowClientGuard.extendDeadlineIfClientIsReading(exchange.connection, now: now)
+                    ? .wait : .fail(.clientStalled)
             }
             // A response without Content-Length may be an idle event stream, which is not a backend failure.
-            let isFailure = exchange.responseBody.announcedLength != nil
+            let isFailure = exchange.responseBody.remainingContentLength != nil
             return isFailure ? Failover.backendFailed(exchange, .responseStalled) : .fail(.responseStalled)
         }
         if exchange.stateMachine.request == .receivingBody, exchange.upstream?.isWritable != false {

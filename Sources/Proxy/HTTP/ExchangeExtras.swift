@@ -28,21 +28,21 @@ final class ExchangeExtras {
     /// Why the request or the backend's response was rejected.
     var errorDetail: InvalidResponseError?
     /// The failed backends and their reasons, for the access log.
-    var failedAttempts = ""
+    var failedAttemptsLogValue = ""
     /// The access log that this exchange's line was started for, if a reload has replaced it.
     var accessLog: LoopAccessLog?
     /// Tracks the client's upload rate, if a minimum applies.
-    var uploadRate: MinimumRateTracker?
+    var uploadRateTracker: MinimumRateTracker?
     /// Tracks the client's download rate once it causes back-pressure, if a minimum applies.
-    var downloadRate: MinimumRateTracker?
+    var downloadRateTracker: MinimumRateTracker?
     /// The first attempt of a hedged request (``Hedge``).
     var earlierAttempt: Attempt?
     /// Whether the request is in flight at two backends because of hedging.
     var isHedged: Bool { self.earlierAttempt != nil }
     /// Set while the exchange waits for a backend to recover, including its repeated picks.
-    var recoveryWait: Exchange.RecoveryWait?
+    var recoveryWait: Exchange.BackendRecoveryWait?
     /// Why earlier attempts failed before the request was queued.
-    var priorFailure: LocalResponseReason?
+    var failureBeforeQueueing: LocalResponseReason?
     var concurrencySlots = RequestSlots()
     /// The client's key for each `ban` rule that may count this request.
     var banCandidates: [BanCandidate] = []

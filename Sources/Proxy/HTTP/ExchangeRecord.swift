@@ -5,7 +5,7 @@ struct ExchangeRecord {
     /// When the request's head was complete.
     var startedAt: UInt64 = 0
     /// When the request was sent to the backend that responded.
-    var sentAt: UInt64 = 0
+    var requestSentAt: UInt64 = 0
     /// When the first byte of the response came.
     var responseStartedAt: UInt64 = 0
     /// The status that was sent to the client; 0 when none was.
@@ -25,7 +25,7 @@ struct ExchangeRecord {
     /// Resets the record for a new exchange.
     mutating func begin(now: UInt64) {
         self.startedAt = now
-        self.sentAt = 0
+        self.requestSentAt = 0
         self.responseStartedAt = 0
         self.status = 0
         self.bytesOut = 0

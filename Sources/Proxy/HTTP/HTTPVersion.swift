@@ -33,6 +33,6 @@ extension Exchange {
     func recordVersion(_ raw: UnsafeRawBufferPointer) {
         let listener = self.connection.listener
         listener.metrics.requestsByVersion[self.version.rawValue] &+= 1
-        if listener.settings.http3 != nil { self.altSvcPort = AlternativeService.port(for: self, raw) }
+        if listener.settings.http3 != nil { self.altSvcPort = AltSvcHeader.port(for: self, raw) }
     }
 }

@@ -8,7 +8,7 @@ import NIOCore
 /// and rate limits, before it reads the response.
 final class LingeringInput {
     /// Nanoseconds the client has to read the last response and close, like nginx's `lingering_timeout`.
-    static let lingerTime: UInt64 = 5_000_000_000
+    static let lingerTimeout: UInt64 = 5_000_000_000
     /// The maximum number of bytes discarded beyond the request body.
     private static let maxDiscardedBytes = 64 << 20
 
@@ -45,9 +45,9 @@ final class LingeringInput {
     var expectsBody: Bool { !self.body.isComplete }
 
     /// The current read timeout in nanoseconds.
-    var timeout: UInt64 { self.expectsBody ? max(self.bodyTimeout, Self.lingerTime) : Self.lingerTime }
+    var timeout: UInt64 { self.expectsBody ? max(self.bodyTimeout, Self.lingerTimeout) : Self.lingerTimeout }
 
-    func waitBegan(now: UInt64) { self.uploadRate?.waitBegan(now: now) }
+    func beginWaitingForClient(now: UInt64) { self.uploadRate?.beginWaitingForClient(now: now) }
 
     /// Discards bytes.
     ///
@@ -66,15 +66,15 @@ final class LingeringInput {
         case .failed: self.body = BodyReader(RequestFraming.none)
         case .needsMore: self.partialLine = bytes
         }
-        self.uploadRate?.waitEnded(now: now)
-        self.uploadRate?.waitBegan(now: now)
+        self.uploadRate?.endWaitingForClient(now: now)
+        self.uploadRate?.beginWaitingForClient(now: now)
         return self.uploadRate?.isTooSlow(bytes: self.body.payloadBytes) != true
     }
 }
 
 extension Exchange {
     /// Skips an unneeded body if it has fully arrived, so that the connection can be kept alive.
-    func skipWholeBody() {
+    func discardBodyIfComplete() {
         let connection = self.connection
         guard self.stateMachine.request == .receivingBody, var bytes = connection.input.bytes else { return }
         var reader = self.requestBody

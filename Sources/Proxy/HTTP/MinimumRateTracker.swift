@@ -17,13 +17,13 @@ struct MinimumRateTracker {
     }
 
     /// Stops the clock when the client makes progress.
-    mutating func waitEnded(now: UInt64) {
+    mutating func endWaitingForClient(now: UInt64) {
         if let waitStart = self.waitStart { self.waitedNanoseconds &+= now &- waitStart }
         self.waitStart = nil
     }
 
     /// Starts the clock when the exchange is blocked only on the client.
-    mutating func waitBegan(now: UInt64) {
+    mutating func beginWaitingForClient(now: UInt64) {
         self.waitStart = self.waitStart ?? now
     }
 

@@ -9,10 +9,10 @@ enum SlowClientGuard {
         let rate = exchange.connection.listener.settings.minTransferRate
         guard rate > 0 else { return true }
         let extras = exchange.ensureExtras()
-        var tracker = extras.uploadRate ?? MinimumRateTracker(rate: rate, gracePeriod: exchange.bodyTimeout)
-        tracker.waitEnded(now: now)
-        if exchange.upstream?.isWritable != false { tracker.waitBegan(now: now) }
-        extras.uploadRate = tracker
+        var tracker = extras.uploadRateTracker ?? MinimumRateTracker(rate: rate, gracePeriod: exchange.bodyTimeout)
+        tracker.endWaitingForClient(now: now)
+        if exchange.upstream?.isWritable != false { tracker.beginWaitingForClient(now: now) }
+        extras.uploadRateTracker = tracker
         return !tracker.isTooSlow(bytes: received)
     }
 
@@ -25,9 +25,14 @@ enum SlowClientGuard {
         guard rate > 0, exchange.stateMachine.response == .receivingBody else { return true }
         let extras = exchange.ensureExtras()
         var tracker =
-            extras.downloadRate ?? MinimumRateTracker(rate: rate, gracePeriod: connection.listener.settings.idleTimeout)
-        if connection.isWritable { tracker.waitEnded(now: now) } else { tracker.waitBegan(now: now) }
-        extras.downloadRate = tracker
+            extras.downloadRateTracker
+            ?? MinimumRateTracker(rate: rate, gracePeriod: connection.listener.settings.idleTimeout)
+        if connection.isWritable {
+            tracker.endWaitingForClient(now: now)
+        } else {
+            tracker.beginWaitingForClient(now: now)
+        }
+        extras.downloadRateTracker = tracker
         guard connection.isWritable, tracker.isTooSlow(bytes: self.deliveredByteCount(of: exchange)) else {
             return true
         }
@@ -36,19 +41,19 @@ enum SlowClientGuard {
     }
 
     /// Extends the deadline and returns true if output is queued and some has been sent since the last call.
-    static func isStillWriting(_ client: ClientConnection, now: UInt64) -> Bool {
-        client.queuedBytes > 0 && self.isStillReading(client, now: now)
+    static func extendDeadlineIfOutputProgressed(_ client: ClientConnection, now: UInt64) -> Bool {
+        client.queuedBytes > 0 && self.extendDeadlineIfClientIsReading(client, now: now)
     }
 
     /// Extends the deadline and returns true if the client has read enough since the last call.
-    static func isStillReading(_ client: ClientConnection, now: UInt64) -> Bool {
+    static func extendDeadlineIfClientIsReading(_ client: ClientConnection, now: UInt64) -> Bool {
         let left = client.connection?.unacknowledgedBytes ?? 0
         let before = client.unsentBytes
         guard left != before else { return false }
         client.unsentBytes = left
         let listener = client.listener
         if let exchange = client.exchange {
-            guard self.isFastEnough(exchange, now: now) else { return false }
+            guard self.meetsMinimumDownloadRate(exchange, now: now) else { return false }
         } else if left < before {
             // There is no rate tracker after the exchange, so check the progress since the last call.
             let wanted = Double(listener.settings.minTransferRate) * Double(listener.settings.idleTimeout) / 1e9
@@ -62,9 +67,9 @@ enum SlowClientGuard {
     ///
     /// The rate is otherwise checked only when the connection becomes writable, which may never happen for a slow
     /// client.
-    private static func isFastEnough(_ exchange: Exchange, now: UInt64) -> Bool {
-        guard var tracker = exchange.extras?.downloadRate else { return true }
-        tracker.waitEnded(now: now)
+    private static func meetsMinimumDownloadRate(_ exchange: Exchange, now: UInt64) -> Bool {
+        guard var tracker = exchange.extras?.downloadRateTracker else { return true }
+        tracker.endWaitingForClient(now: now)
         return !tracker.isTooSlow(bytes: self.deliveredByteCount(of: exchange))
     }
 

@@ -15,7 +15,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     /// The number of bytes discarded after the session ends before the connection is closed forcibly.
     private static let maxDiscardedBytes = 1 << 20
 
-    let peer: StreamPeer
+    let peer: MultiplexedClientInfo
     private var stateMachine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64
@@ -29,11 +29,11 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
 
     /// Creates the HTTP/2 connection that replaces the initial HTTP/1 ``ClientConnection``.
     init(_ first: ClientConnection) {
-        self.peer = StreamPeer(
+        self.peer = MultiplexedClientInfo(
             .http2,
             listener: first.listener,
             tls: first.tls,
-            trustGeneration: first.trustGeneration,
+            clientCAGeneration: first.clientCAGeneration,
             client: first.client,
             origin: first.origin
         )
@@ -87,7 +87,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         guard self.stallDeadline == nil, self.transport?.isWritable == false else { return }
         let deadline = HTTP2StallDeadline(self)
         self.stallDeadline = deadline
-        deadline.extend(now: self.worker.now)
+        deadline.extendOrCloseConnection(now: self.worker.now)
     }
 
     private func cancelStallDeadline() {
@@ -102,7 +102,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         case .awaitRequest:
             self.idleSince = self.worker.now
             self.setDeadline(self.listener.settings.idleTimeout)
-        case .cancelIdleTimer: self.worker.timers.clear(self)
+        case .cancelIdleTimer: self.worker.timers.clearDeadline(self)
         case .sendGoAway:
             self.session.sendGoAway(lastStreamID: .max)
             self.scheduleFlush()
@@ -123,13 +123,13 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     private func setDeadline(_ nanoseconds: UInt64) {
         // Do not schedule a closed connection, or it would leak in the timer wheel.
         guard self.transport != nil else { return }
-        self.worker.timers.set(self, now: self.worker.now, after: nanoseconds)
+        self.worker.timers.setDeadline(self, now: self.worker.now, after: nanoseconds)
     }
 
     /// Closes the connection when all is written and the client has had a chance to read it.
     override func sessionEnded() {
         // Unless it was asked to end, the session has detected a protocol error or abuse by the client.
-        if let abuse = self.session.abuse { self.recordAbuse(abuse) }
+        if let abuse = self.session.detectedAbuse { self.recordAbuse(abuse) }
         self.hasFailed = self.stateMachine.failed() == .end || (self.session.goAwayCode ?? .noError) != .noError
         self.setDeadline(self.hasFailed ? Self.errorLingerTimeout : self.listener.settings.idleTimeout)
         self.transport?.endOutput()
@@ -160,7 +160,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     // MARK: Events of the connection
 
     override func received(_ bytes: ByteBuffer) {
-        guard self.stateMachine.state == .ending || self.session.isOver else {
+        guard self.stateMachine.state == .ending || self.session.isTerminated else {
             self.use(bytes)
             return
         }

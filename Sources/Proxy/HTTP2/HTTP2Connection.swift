@@ -15,7 +15,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     final var canSendFrames = false
     private final let maxWriteSize: Int
     /// Whether ``sessionEnded()`` was called.
-    private final var didReportEnd = false
+    private final var didReportSessionEnd = false
 
     /// Creates a connection with a write size that suits its transport.
     ///
@@ -48,7 +48,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
         data.withUnsafeReadableBytes { self.session.receive($0, now: now) }
         self.framesArrived()
         self.session.dispatchEvents()
-        if self.session.hasOutput || self.session.isOver { self.scheduleFlush() }
+        if self.session.hasOutput || self.session.isTerminated { self.scheduleFlush() }
     }
 
     final override var hasOutput: Bool { self.session.hasOutput }
@@ -68,8 +68,8 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
             guard self.session.hasMoreOutput else { break }
         }
         self.session.dispatchEvents()
-        guard self.session.isOver, !self.didReportEnd, self.transport != nil else { return }
-        self.didReportEnd = true
+        guard self.session.isTerminated, !self.didReportSessionEnd, self.transport != nil else { return }
+        self.didReportSessionEnd = true
         self.sessionEnded()
     }
 

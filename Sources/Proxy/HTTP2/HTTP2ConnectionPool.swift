@@ -14,7 +14,7 @@ final class HTTP2ConnectionPool {
     /// Opens a stream on the first connection with capacity, or on a new connection.
     ///
     /// - Returns: False if the backend's address is unknown.
-    func openStream(backend: LoopBackend, for owner: any StreamOwner) -> Bool {
+    func openStream(backend: LoopBackend, for owner: any UpstreamStreamRequester) -> Bool {
         if let connection = backend.http2Connections.first(where: { $0.hasCapacity && $0.host == owner.host }) {
             connection.openStream(for: owner)
             return true
@@ -32,11 +32,12 @@ final class HTTP2ConnectionPool {
     /// Connects to one backend address on behalf of the pending stream requests.
     ///
     /// Returns false if TLS setup fails.
-    func connect(_ failover: AddressFailover, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {
+    func connect(_ failover: AddressFailover, backend: LoopBackend, for waiting: [any UpstreamStreamRequester]) -> Bool
+    {
         var tls: TLSConnectionState?
         if let secured = self.pool.shared.tls {
             let (endpoint, host) = (backend.shared.endpoint, waiting.first?.host)
-            guard let handler = try? secured.handler(for: endpoint, host: host) else { return false }
+            guard let handler = try? secured.makeTLSHandler(for: endpoint, host: host) else { return false }
             tls = TLSConnectionState(handler)
         }
         self.add(backend: backend, tls: tls, for: waiting).connect(failover)
@@ -44,7 +45,7 @@ final class HTTP2ConnectionPool {
     }
 
     /// Adopts a connection that negotiated HTTP/2, and opens a stream on it for its owner.
-    func adopt(_ bytes: Connection, backend: LoopBackend, for owner: any StreamOwner) {
+    func adopt(_ bytes: Connection, backend: LoopBackend, for owner: any UpstreamStreamRequester) {
         backend.usesHTTP1 = false
         let connection = self.add(backend: backend, tls: nil, for: [owner])
         connection.use(bytes)
@@ -55,7 +56,7 @@ final class HTTP2ConnectionPool {
     private func add(
         backend: LoopBackend,
         tls: TLSConnectionState?,
-        for waiting: [any StreamOwner]
+        for waiting: [any UpstreamStreamRequester]
     ) -> UpstreamHTTP2 {
         let host = waiting.first?.host
         let connection = UpstreamHTTP2(connectionPool: self, pool: self.pool, backend: backend, tls: tls, host: host)

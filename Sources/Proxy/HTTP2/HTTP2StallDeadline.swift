@@ -9,24 +9,24 @@ import Multiplexing
 /// Confined to its event loop.
 final class HTTP2StallDeadline: TimedObject {
     private unowned let connection: DownstreamHTTP2
-    private var unsentBytes = -1
+    private var unsentBytesAtLastCheck = -1
 
     init(_ connection: DownstreamHTTP2) {
         self.connection = connection
     }
 
     /// Extends the deadline if the client has read any data since the last call, and otherwise closes the connection.
-    func extend(now: UInt64) {
+    func extendOrCloseConnection(now: UInt64) {
         let connection = self.connection
         let untaken = connection.unsentBytes
-        guard untaken != self.unsentBytes else {
+        guard untaken != self.unsentBytesAtLastCheck else {
             connection.recordAbuse(.unreadResponses)
             connection.closeNow()
             return
         }
-        self.unsentBytes = untaken
-        connection.worker.timers.set(self, now: now, after: connection.listener.settings.idleTimeout)
+        self.unsentBytesAtLastCheck = untaken
+        connection.worker.timers.setDeadline(self, now: now, after: connection.listener.settings.idleTimeout)
     }
 
-    override func deadlineReached(now: UInt64) { self.extend(now: now) }
+    override func deadlineReached(now: UInt64) { self.extendOrCloseConnection(now: now) }
 }

@@ -9,7 +9,7 @@ extension LoopPool {
 
     /// Returns the HTTP/2 connection pool, or nil if this exchange must use HTTP/1.1.
     func connectionPool(to backend: LoopBackend, for exchange: Exchange) -> HTTP2ConnectionPool? {
-        backend.lacksExtendedConnect && Tunnel.isRequested(by: exchange) ? nil : self.connectionPool(to: backend)
+        backend.lacksExtendedConnect && Tunnel.isUpgradeRequested(by: exchange) ? nil : self.connectionPool(to: backend)
     }
 
     /// Opens a stream, which the exchange sees as a new connection.
@@ -33,10 +33,10 @@ extension LoopPool {
     }
 }
 
-extension UpstreamHandler: StreamOwner {
+extension UpstreamHandler: UpstreamStreamRequester {
     func streamOpened(_ connection: Connection, isReused: Bool) {
         let stream = (connection as? StreamConnectionAdapter)?.stream
-        self.isStream = stream != nil
+        self.isHTTP2Stream = stream != nil
         // HTTP/1.1 clients have no never-indexed headers.
         let names = self.exchange?.connection.stream?.stream.sensitiveHeaderNames ?? []
         if !names.isEmpty { stream?.sensitiveHeaderNames = names }

@@ -10,7 +10,7 @@ extension UpstreamHTTP2 {
     /// A stalled backend keeps its exchanges until they time out, but gets no new ones. If its host does not even
     /// acknowledge TCP data, the connection and its exchanges fail.
     func checkLiveness(now: UInt64) {
-        self.worker.timers.set(self, now: now, after: HTTP2PingMonitor.checkInterval)
+        self.worker.timers.setDeadline(self, now: now, after: HTTP2PingMonitor.checkInterval)
         let isAwaited = self.isResponseAwaited || self.transport.map { $0.unacknowledgedBytes > 0 } == true
         switch self.pingMonitor.check(expectsData: isAwaited, now: now) {
         case .none: break
@@ -18,7 +18,7 @@ extension UpstreamHTTP2 {
             self.session.ping()
             self.scheduleFlush()
         case .markUnresponsive:
-            if self.transport?.isUnreachable == true {
+            if self.transport?.isPeerUnresponsive == true {
                 self.fail(IOError(errnoCode: ETIMEDOUT, reason: "HTTP/2"))
             } else {
                 self.isUnresponsive = true

@@ -11,7 +11,7 @@ extension UpstreamHTTP2 {
     func connect(_ failover: AddressFailover) {
         let now = self.worker.now
         self.connectAttempt = UpstreamHandler.ConnectAttempt(failover: failover, startedAt: now)
-        self.worker.timers.set(self, now: now, after: failover.timeout)
+        self.worker.timers.setDeadline(self, now: now, after: failover.timeout)
         self.use(self.worker.connector.connect(to: failover.address, by: self.tls, for: self.worker))
     }
 
@@ -26,14 +26,14 @@ extension UpstreamHTTP2 {
         }
         self.connectAttempt?.isTCPConnected = true
         let now = self.worker.now
-        self.worker.timers.set(self, now: now, after: end > now ? end - now : 1)
+        self.worker.timers.setDeadline(self, now: now, after: end > now ? end - now : 1)
     }
 
     /// Moves the waiting exchanges to the backend's next address, or fails them if there is none.
     func connectFailed(_ failover: AddressFailover) {
-        switch failover.failed(self.connectionError ?? ChannelError.eof, now: self.worker.now) {
+        switch failover.recordFailure(self.connectionError ?? ChannelError.eof, now: self.worker.now) {
         case .next(let rest):
-            let waiting = self.takeWaitingOwners()
+            let waiting = self.takePendingStreamRequesters()
             self.markClosed()
             guard !waiting.isEmpty, !self.connectionPool.connect(rest, backend: self.backend, for: waiting) else {
                 return
@@ -73,7 +73,7 @@ extension UpstreamHTTP2 {
         self.connectionError = HTTP2BackendError.notNegotiated
         self.worker.timers.remove(self)
         self.backend.usesHTTP1 = true
-        let waiting = self.takeWaitingOwners()
+        let waiting = self.takePendingStreamRequesters()
         self.markClosed()
         self.connectionEnded(nil)
         if let first = waiting.first { first.streamOpened(bytes, isReused: false) } else { bytes.close() }

@@ -28,7 +28,7 @@ struct UpstreamHTTP2StateMachine {
     /// The number of open streams plus pending stream requests.
     private(set) var streamCount = 0
     /// Whether any stream has finished on this connection.
-    private(set) var hasServedStream = false
+    private(set) var hasCompletedStream = false
     private let maxStreams: Int
     private var streamLimit: Int
     /// The remaining stream IDs, of which there are at most 2^30 (RFC 9113 section 5.1.1).
@@ -61,14 +61,14 @@ struct UpstreamHTTP2StateMachine {
     mutating func opened() { if self.state == .connecting { self.state = .open } }
 
     /// Applies the backend's SETTINGS_MAX_CONCURRENT_STREAMS.
-    mutating func setLimit(to count: Int) { self.streamLimit = min(self.maxStreams, count) }
+    mutating func setStreamLimit(to count: Int) { self.streamLimit = min(self.maxStreams, count) }
 
     /// Ends a stream.
     ///
     /// `keepsIdle` allows the connection to stay open without streams.
     mutating func streamEnded(keepsIdle: Bool) -> Action {
         self.streamCount -= 1
-        self.hasServedStream = true
+        self.hasCompletedStream = true
         guard self.streamCount == 0, self.state != .closed else { return .none }
         if self.state == .open, keepsIdle, self.remainingStreamIDs > 0 { return .keep }
         return self.drain()

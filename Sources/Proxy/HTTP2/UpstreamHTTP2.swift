@@ -21,7 +21,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
     private var stateMachine: UpstreamHTTP2StateMachine
-    private var waitingOwners: [any StreamOwner] = []
+    private var pendingStreamRequesters: [any UpstreamStreamRequester] = []
     /// The state of connecting; nil once the connection is established.
     var connectAttempt: UpstreamHandler.ConnectAttempt?
     private var streamLimit: Int?
@@ -56,7 +56,8 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// Marks the HTTP/2 connection as established.
     func markEstablished() {
         // A draining connection still serves the exchanges that were already waiting.
-        guard self.stateMachine.state == .connecting || !self.waitingOwners.isEmpty, self.transport != nil else {
+        guard self.stateMachine.state == .connecting || !self.pendingStreamRequesters.isEmpty, self.transport != nil
+        else {
             return
         }
         self.connectAttempt = nil
@@ -67,7 +68,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     }
 
     private func scheduleLivenessCheck() {
-        self.worker.timers.set(self, now: self.worker.now, after: HTTP2PingMonitor.checkInterval)
+        self.worker.timers.setDeadline(self, now: self.worker.now, after: HTTP2PingMonitor.checkInterval)
     }
 
     // MARK: Streams
@@ -86,9 +87,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// Queues a stream request.
     ///
     /// The requester is never called back before this method returns.
-    func openStream(for owner: any StreamOwner) {
+    func openStream(for owner: any UpstreamStreamRequester) {
         self.stateMachine.streamBegan()
-        self.waitingOwners.append(owner)
+        self.pendingStreamRequesters.append(owner)
         self.isResponseAwaited = true
         guard self.canSendFrames else { return }
         if self.stateMachine.streamCount == 1 { self.scheduleLivenessCheck() }
@@ -96,22 +97,22 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     }
 
     /// Removes and returns the pending stream requesters, which the caller must notify.
-    func takeWaitingOwners() -> [any StreamOwner] {
-        let waitingOwners = self.waitingOwners
-        self.waitingOwners = []
-        return waitingOwners
+    func takePendingStreamRequesters() -> [any UpstreamStreamRequester] {
+        let pendingStreamRequesters = self.pendingStreamRequesters
+        self.pendingStreamRequesters = []
+        return pendingStreamRequesters
     }
 
     /// Opens a stream for each pending stream request before frames are flushed.
     override func willFlush() {
-        while self.canSendFrames, !self.waitingOwners.isEmpty {
-            for owner in self.takeWaitingOwners() {
+        while self.canSendFrames, !self.pendingStreamRequesters.isEmpty {
+            for owner in self.takePendingStreamRequesters() {
                 guard !self.isClosed else {
                     // The connection closed before the backend saw this request, so it is safe to retry.
                     owner.streamFailed(HTTP2BackendError.refused)
                     continue
                 }
-                owner.streamOpened(UpstreamStream(connection: self), isReused: self.stateMachine.hasServedStream)
+                owner.streamOpened(UpstreamStream(connection: self), isReused: self.stateMachine.hasCompletedStream)
             }
         }
     }
@@ -130,7 +131,8 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     private func perform(_ action: UpstreamHTTP2StateMachine.Action) {
         switch action {
         case .none: break
-        case .keep: self.worker.timers.set(self, now: self.worker.now, after: self.pool.settings.keepaliveTimeout)
+        case .keep:
+            self.worker.timers.setDeadline(self, now: self.worker.now, after: self.pool.settings.keepaliveTimeout)
         case .close: self.close()
         }
     }
@@ -170,7 +172,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.connectionPool.remove(self)
         let reason: any Error =
             self.canSendFrames ? HTTP2BackendError.refused : self.connectionError ?? ChannelError.eof
-        for owner in self.takeWaitingOwners() { owner.streamFailed(reason) }
+        for owner in self.takePendingStreamRequesters() { owner.streamFailed(reason) }
     }
 
     // MARK: Events of the connection
@@ -203,9 +205,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
 
     override func framesArrived() {
         self.markResponsive()
-        if let limit = self.session.streamLimit, limit != self.streamLimit {
+        if let limit = self.session.peerMaxConcurrentStreams, limit != self.streamLimit {
             self.streamLimit = limit
-            self.stateMachine.setLimit(to: limit)
+            self.stateMachine.setStreamLimit(to: limit)
             self.backend.streamLimit = limit
         }
         guard self.session.hasReceivedGoAway, self.stateMachine.state == .open else { return }

@@ -10,7 +10,7 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     private static let endStreamTimeout = TimeAmount.seconds(5)
 
     private let connection: UpstreamHTTP2
-    private var endDeadline: Scheduled<Void>?
+    private var endStreamTimer: Scheduled<Void>?
 
     init(connection: UpstreamHTTP2) {
         self.connection = connection
@@ -38,28 +38,31 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     }
 
     /// Whether the backend has finished sending through a tunnel.
-    override var hasInputEnded: Bool { self.stream.isTunnel && self.stream.isMessageComplete }
+    override var hasInputEnded: Bool { self.stream.isTunnel && self.stream.isInboundMessageComplete }
 
     override func handleInvalidOutput() { self.fail(.reset) }
 
     override func cancel() {
         // The response is complete, but END_STREAM may follow in a separate frame. Wait for it, since a reset would
         // count against the backend's reset limit.
-        guard self.stream.isSent, self.stream.hasReceivedFullBody, !self.stream.isMessageComplete, self.isOpen else {
+        guard self.stream.isOutboundMessageSent, self.stream.hasReceivedFullBody, !self.stream.isInboundMessageComplete,
+            self.isOpen
+        else {
             super.cancel()
             return
         }
-        guard self.endDeadline == nil else { return }
-        self.endDeadline = self.connection.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endStreamTimeout) {
+        guard self.endStreamTimer == nil else { return }
+        self.endStreamTimer = self.connection.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endStreamTimeout)
+        {
             self.stream.abandon()
             self.connection.scheduleFlush()
         }
     }
 
     override func willEnd() {
-        self.endDeadline?.cancel()
-        self.endDeadline = nil
-        if !self.stream.isMessageComplete, self.stream.violation == nil {
+        self.endStreamTimer?.cancel()
+        self.endStreamTimer = nil
+        if !self.stream.isInboundMessageComplete, self.stream.violation == nil {
             if let failure = self.connection.connectionError {
                 // Report the HTTP/2 connection's error if the stream has none of its own.
                 self.failure = self.failure ?? failure

@@ -11,7 +11,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     /// The client as seen during the handshake.
     ///
     /// A migrated address is not used, because it is not yet validated when its first request arrives.
-    let peer: StreamPeer
+    let peer: MultiplexedClientInfo
     let localEndpoint: ProxyProtocolHeader.AddressAndPort?
     private let endpoint: QUICEndpoint
     private let configuration: HTTP3Configuration
@@ -44,11 +44,11 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         let (listener, remote) = (endpoint.listener, clientPath.path.client.endpoint)
         let client = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: true)
         let origin = ClientOrigin(client, proxyHeader: nil, at: listener)
-        self.peer = StreamPeer(
+        self.peer = MultiplexedClientInfo(
             .http3,
             listener: listener,
             tls: self.clientTLS,
-            trustGeneration: listener.trustGeneration,
+            clientCAGeneration: listener.clientCAGeneration,
             client: origin?.peer ?? client,
             origin: origin
         )
@@ -102,7 +102,9 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         self.listener.metrics.completedHandshakes &+= 1
         self.idleSince = now
         self.setDeadline(self.listener.settings.headTimeout)
-        if let keys = self.endpoint.sharedState.keys { self.session.sendToken(keys: keys, date: WallClock.nanoseconds) }
+        if let keys = self.endpoint.sharedState.keys {
+            self.session.sendAddressValidationToken(keys: keys, date: WallClock.nanoseconds)
+        }
         if self.endpoint.isDraining { self.drain() }
     }
 
@@ -128,7 +130,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         let hasMore = self.session.writeOutput(into: self, now: self.worker.now)
         guard self.session.state == .open else { return self.end() }
         self.session.dispatchEvents()
-        if hasMore { self.worker.continueSoon(self) } else { self.setTimer() }
+        if hasMore { self.worker.scheduleResume(self) } else { self.setTimer() }
     }
 
     override func becameReady(_ events: SocketEvents, now: UInt64) { self.scheduleFlush() }
@@ -193,7 +195,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
         case .awaitRequest:
             self.idleSince = self.worker.now
             return self.setDeadline(self.listener.settings.idleTimeout)
-        case .cancelIdleTimer: return self.worker.timers.clear(self)
+        case .cancelIdleTimer: return self.worker.timers.clearDeadline(self)
         case .sendGoAway:
             self.session.sendGoAway(isFinal: false)
             self.setDeadline(GoAwayStateMachine.goAwayGracePeriod)
@@ -208,7 +210,7 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
 
     private func setDeadline(_ nanoseconds: UInt64) {
         // Do not schedule a closed connection, or it would leak in the timer wheel.
-        if !self.isClosed { self.worker.timers.set(self, now: self.worker.now, after: nanoseconds) }
+        if !self.isClosed { self.worker.timers.setDeadline(self, now: self.worker.now, after: nanoseconds) }
     }
 
     /// Discards the connection immediately.
@@ -217,12 +219,12 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     private func end() {
         guard !self.isClosed else { return }
         self.isClosed = true
-        self.worker.socketLoop.retainForIteration(self)
+        self.worker.socketLoop.retainUntilIterationEnds(self)
         self.session.connectionEnded()
         self.cancelTimer()
         self.worker.timers.remove(self)
         for id in self.session.connectionIDs + [self.initialID] { self.endpoint.retire(id) }
-        if let abuse = self.session.abuse { self.worker.abuseLog.add(abuse, by: self.peer) }
+        if let abuse = self.session.detectedAbuse { self.worker.abuseLog.add(abuse, by: self.peer) }
         if let connectionSlots = self.connectionSlots {
             connectionSlots.release()
             self.worker.remove(self)
@@ -250,12 +252,12 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
 }
 
 extension DownstreamHTTP3: QUICSessionDelegate {
-    func issueID() -> (id: ConnectionID, key: QUICKeys.Key)? {
+    func issueConnectionID() -> (id: ConnectionID, key: QUICKeys.Key)? {
         guard let key = self.endpoint.sharedState.keys?.current else { return nil }
         return (self.endpoint.issueID(for: self, key: key), key)
     }
 
-    func retire(_ id: ConnectionID) { self.endpoint.retire(id) }
+    func retireConnectionID(_ id: ConnectionID) { self.endpoint.retire(id) }
 
     func identity(for name: String?) -> QUICIdentity? {
         let identity = self.listener.settings.tls.flatMap { self.endpoint.certificateCache.identity(for: name, of: $0) }
@@ -263,7 +265,7 @@ extension DownstreamHTTP3: QUICSessionDelegate {
         return identity
     }
 
-    func accepts(name: String?, certificates: [[UInt8]]) -> Bool {
+    func acceptsClient(name: String?, certificates: [[UInt8]]) -> Bool {
         guard let tls = self.listener.settings.tls else { return false }
         self.failure =
             self.endpoint.hasCapacity

@@ -18,7 +18,7 @@ extension ProxyServer {
             if let sockets = self.inheritedQUICSockets[listener.socket ?? ""] { return sockets }
             throw ListeningSocket.Failure(
                 address: "socket \(listener.socket ?? "")",
-                call:
+                systemCall:
                     "'http3' is set, but systemd passed no UDP socket for this listener; see apus-http3.socket",
                 errno: ENOENT
             )

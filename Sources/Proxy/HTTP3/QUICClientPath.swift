@@ -20,7 +20,7 @@ struct QUICClientPath {
 ///
 /// During connection migration, QUIC sends to both the old and the new address.
 struct QUICClientPaths {
-    private static let maxCount = 4
+    private static let maxPathCount = 4
 
     /// The client's recent network paths, oldest first.
     ///
@@ -37,7 +37,9 @@ struct QUICClientPaths {
             self.paths[index] = clientPath
             return
         }
-        if self.paths.count == Self.maxCount { self.paths.remove(at: self.paths[0].path.client == current() ? 1 : 0) }
+        if self.paths.count == Self.maxPathCount {
+            self.paths.remove(at: self.paths[0].path.client == current() ? 1 : 0)
+        }
         self.paths.append(clientPath)
     }
 

@@ -16,14 +16,14 @@ final class QUICClientTLS: ClientTLSInfo {
     /// The client may have resumed a session from any listener. `certificates` is its chain in DER.
     func establish(name: String?, certificates: [[UInt8]], by tls: ListenerTLS) -> HandshakeFailure? {
         let snapshot = tls.snapshot
-        if snapshot.rejects(name) { return .unknownName }
+        if snapshot.rejectsServerName(name) { return .unknownName }
         // Without SNI, the client could not have selected another certificate.
         if name != nil, let choice = snapshot.selector {
             self.serverCertificate = PresentedCertificate(choice, index: choice.certificateIndex(forName: name))
         }
         guard let asked = tls.configured.clientCertificates else { return nil }
         guard !certificates.isEmpty else { return asked.areRequired ? .clientCertificate : nil }
-        guard let leaf = tls.verified(certificates, at: Int(time(nil))) else { return .clientCertificate }
+        guard let leaf = tls.verifyClientChain(certificates, at: Int(time(nil))) else { return .clientCertificate }
         (self.subject, self.certificate) = tls.describe(client: leaf)
         return nil
     }
@@ -39,7 +39,7 @@ struct QUICCertificateCache {
     /// Returns the certificate for an SNI name, or nil if the name is rejected.
     mutating func identity(for name: String?, of tls: ListenerTLS) -> QUICIdentity? {
         let snapshot = tls.snapshot
-        guard !snapshot.rejects(name) else { return nil }
+        guard !snapshot.rejectsServerName(name) else { return nil }
         if self.sourceContext !== snapshot.context {
             (self.sourceContext, self.identitiesByIndex) = (snapshot.context, [:])
         }

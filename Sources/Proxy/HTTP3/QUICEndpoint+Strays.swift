@@ -30,13 +30,16 @@ extension QUICEndpoint {
             let home = key.socketGroup(of: id)
             switch home == self.socketGroupID ? nil : self.sharedState.status(of: home.owner) {
             case nil
-            where home == self.socketGroupID && (id.socketSlot == self.socketSlot || self.sockets.isFree(id.socketSlot))
+            where home == self.socketGroupID
+                && (id.socketSlot == self.socketSlot || self.sockets.isSlotUnowned(id.socketSlot))
             , .gone:
-                return self.sendStateless(.reset, by: clientPath, now: now) {
+                return self.sendStatelessResponse(.reset, by: clientPath, now: now) {
                     packet.writeStatelessReset(to: $0, key: key)
                 }
             case .alive(var address) where clientPath.relay == nil && packet.datagram.count <= Self.maxForwardedSize:
-                guard self.forwardLimit.allow(at: .nanoseconds(now)) else { return self.countPacket(.rateLimited) }
+                guard self.forwardingRateLimiter.allow(at: .nanoseconds(now)) else {
+                    return self.countPacket(.rateLimited)
+                }
                 address.port = Int(home.port)
                 self.countPacket(.forwarded)
                 let owner = QUICClientPath.Relay(address: address, socketSlot: id.socketSlot)

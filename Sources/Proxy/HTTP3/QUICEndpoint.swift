@@ -11,9 +11,9 @@ import Synchronization
 /// Confined to its event loop.
 final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// The number of concurrent handshakes, across all loops, above which clients must validate their address.
-    private static let retryThreshold = 100
+    private static let addressValidationThreshold = 100
     /// The maximum number of reads used to empty the socket's queue when draining.
-    private static let maxFinalReads = 256
+    private static let maxReadsOnDrain = 256
 
     let sockets: QUICSockets
     let socketSlot: Int
@@ -24,15 +24,15 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     let replySocket: DatagramReplySocket
     var certificateCache = QUICCertificateCache()
     var relay: QUICRelay
-    private var statelessResponseLimit = EventRateLimiter(burst: 10_000, perSecond: 10_000)
+    private var statelessResponseRateLimiter = EventRateLimiter(burst: 10_000, perSecond: 10_000)
     /// Rate-limits the packets forwarded to other hosts.
-    var forwardLimit = EventRateLimiter(burst: 50_000, perSecond: 50_000)
+    var forwardingRateLimiter = EventRateLimiter(burst: 50_000, perSecond: 50_000)
     /// The connections, keyed by each of their connection IDs.
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
     /// The connections with a handshake in progress, oldest first.
     private(set) var handshakingConnections: [DownstreamHTTP3] = []
     /// Readers for the sockets that no instance owns, keyed by slot (socket index).
-    private var vacantSlotReaders: [Int: VacantSlotSocketReader] = [:]
+    private var unownedSocketReaders: [Int: UnownedQUICSocketReader] = [:]
     /// Whether the endpoint rejects new connections and closes after its last one.
     private var isDrainRequested = false
     private var isClosed = false
@@ -99,16 +99,16 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     func handleDatagram(_ datagram: UnsafeRawBufferPointer, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         guard let packet = QUICPacket(datagram) else { return self.countPacket(.dropped) }
-        guard packet.form != .otherVersion else {
-            return self.sendStateless(.versionNegotiation, by: clientPath, now: now) {
+        guard packet.headerForm != .otherVersion else {
+            return self.sendStatelessResponse(.versionNegotiation, by: clientPath, now: now) {
                 packet.writeVersionNegotiation(to: $0)
             }
         }
-        guard let id = packet.id else { return self.countPacket(.dropped) }
+        guard let id = packet.destinationConnectionID else { return self.countPacket(.dropped) }
         if let connection = self.connections[id] {
             self.countPacket(clientPath.relay == nil ? .received : .relayed)
             connection.receive(datagram, by: clientPath, ecn: ecn, now: now)
-        } else if packet.form == .long {
+        } else if packet.headerForm == .long {
             self.admit(packet, id: id, by: clientPath, ecn: ecn, now: now)
         } else {
             self.handleUnknownConnection(packet, id: id, by: clientPath, ecn: ecn, now: now)
@@ -117,20 +117,20 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     /// Reads the shared UDP sockets that no instance owns, so that the clients of a crashed instance are reset
     /// promptly.
-    func watchFreeSlots(for slots: [Int]) {
-        for slot in self.vacantSlotReaders.keys where !slots.contains(slot) { self.stopReading(slot) }
-        for slot in slots where self.vacantSlotReaders[slot] == nil && !self.isClosed {
-            let source = VacantSlotSocketReader(slot, of: self)
+    func readUnownedSockets(for slots: [Int]) {
+        for slot in self.unownedSocketReaders.keys where !slots.contains(slot) { self.stopReading(slot) }
+        for slot in slots where self.unownedSocketReaders[slot] == nil && !self.isClosed {
+            let source = UnownedQUICSocketReader(slot, of: self)
             if self.worker.socketLoop.watch(self.sockets.descriptors[slot], for: source) {
-                self.vacantSlotReaders[slot] = source
+                self.unownedSocketReaders[slot] = source
             }
         }
     }
 
     fileprivate func stopReading(_ slot: Int) {
-        guard let source = self.vacantSlotReaders.removeValue(forKey: slot) else { return }
+        guard let source = self.unownedSocketReaders.removeValue(forKey: slot) else { return }
         self.worker.socketLoop.unwatch(self.sockets.descriptors[slot])
-        self.worker.socketLoop.retainForIteration(source)
+        self.worker.socketLoop.retainUntilIterationEnds(source)
     }
 
     // MARK: New connections
@@ -139,7 +139,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         let date = WallClock.nanoseconds
         // Drop the packet silently, so that the client retransmits and reaches another instance.
         guard !self.isDrainRequested || !self.sockets.isInherited,
-            !self.listener.rejects(clientPath.path.client.address),
+            !self.listener.rejectIfDeniedOrBanned(clientPath.path.client.address),
             let keys = self.sharedState.keys,
             let opening = clientPath.path.client.withBytes({
                 QUICInitialPacket(packet, from: $0, keys: keys, date: date)
@@ -148,11 +148,12 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         guard !self.isDrainRequested, !opening.hasInvalidRetryToken, self.hasCapacity,
             let configuration = self.listener.settings.http3
         else {
-            return self.sendStateless(.refused, by: clientPath, now: now) { opening.writeRejection(to: $0) }
+            return self.sendStatelessResponse(.refused, by: clientPath, now: now) { opening.writeRejection(to: $0) }
         }
         let limit = max(1, self.listener.settings.handshakeLimits.limit / self.worker.loopCount)
         if opening.isAddressValidated
-            || self.handshakingConnections.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
+            || self.handshakingConnections.count
+                < min(limit / 2, max(1, Self.addressValidationThreshold / self.worker.loopCount))
         {
             // At the handshake limit, abort the oldest handshake to admit the new one, as for TCP.
             if self.handshakingConnections.count >= limit { self.handshakingConnections.first?.failHandshake(.limit) }
@@ -163,8 +164,8 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
                 return self.countPacket(.received)
             }
         }
-        let next = keys.current.makeID(self.socketGroupID, slot: self.socketSlot)
-        self.sendStateless(.retry, by: clientPath, now: now) { target in
+        let next = keys.current.makeConnectionID(self.socketGroupID, slot: self.socketSlot)
+        self.sendStatelessResponse(.retry, by: clientPath, now: now) { target in
             clientPath.path.client.withBytes {
                 opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date)
             }
@@ -179,7 +180,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Issues a new connection ID and registers it.
     func issueID(for connection: DownstreamHTTP3, key: QUICKeys.Key) -> ConnectionID {
         while true {
-            let id = key.makeID(self.socketGroupID, slot: self.socketSlot)
+            let id = key.makeConnectionID(self.socketGroupID, slot: self.socketSlot)
             guard self.connections[id] == nil else { continue }
             self.connections[id] = connection
             return id
@@ -205,13 +206,15 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Sends a stateless response, such as a Retry or reset.
     ///
     /// `write` returns its length.
-    func sendStateless(
+    func sendStatelessResponse(
         _ outcome: QUICPacketOutcome,
         by clientPath: QUICClientPath,
         now: UInt64,
         _ write: (UnsafeMutableRawPointer) -> Int
     ) {
-        guard self.statelessResponseLimit.allow(at: .nanoseconds(now)) else { return self.countPacket(.rateLimited) }
+        guard self.statelessResponseRateLimiter.allow(at: .nanoseconds(now)) else {
+            return self.countPacket(.rateLimited)
+        }
         let count = write(self.worker.packetSender.buffer)
         self.countPacket(count > 0 ? outcome : .dropped)
         if count > 0 { self.send(count, by: clientPath, ecn: 0) }
@@ -222,7 +225,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Accepts the connections already queued on the socket, then stops accepting and drains all connections.
     func drain() {
         var calls = 0
-        while calls < Self.maxFinalReads, self.receive(from: self.replySocket.socket, now: self.worker.now) {
+        while calls < Self.maxReadsOnDrain, self.receive(from: self.replySocket.socket, now: self.worker.now) {
             calls += 1
         }
         self.isDrainRequested = true
@@ -242,7 +245,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         for connection in Array(self.connections.values) { connection.closeNow() }
         // Flush now, since the sockets may close before this event loop iteration ends.
         self.worker.packetSender.iterationEnded()
-        self.watchFreeSlots(for: [])
+        self.readUnownedSockets(for: [])
         self.worker.socketLoop.unwatch(self.replySocket.socket)
         self.sockets.release(self.socketSlot)
         self.relay.close()
@@ -251,7 +254,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 }
 
 /// Reads a shared HTTP/3 socket that no instance on this host owns.
-private final class VacantSlotSocketReader: SocketSource {
+private final class UnownedQUICSocketReader: SocketSource {
     private let slot: Int
     private let endpoint: QUICEndpoint
 
@@ -262,7 +265,7 @@ private final class VacantSlotSocketReader: SocketSource {
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         let sockets = self.endpoint.sockets
-        guard sockets.isFree(self.slot) else { return self.endpoint.stopReading(self.slot) }
+        guard sockets.isSlotUnowned(self.slot) else { return self.endpoint.stopReading(self.slot) }
         _ = self.endpoint.receive(from: sockets.descriptors[self.slot], now: now)
     }
 }

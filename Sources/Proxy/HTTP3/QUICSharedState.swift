@@ -12,7 +12,7 @@ package final class QUICSharedState: Sendable {
     package typealias KeySource = @Sendable (Configuration) throws -> KeyRing
 
     /// The cluster's view of a node or host that may own connections.
-    enum OwnerStatus {
+    enum ConnectionOwnerStatus {
         /// The node or host that owns the connection is alive at this address.
         ///
         /// The port is unused.
@@ -24,9 +24,9 @@ package final class QUICSharedState: Sendable {
     private let localNames: (node: String, host: String)
     let keySource: KeySource?
     private let currentKeys = NIOLockedValueBox<QUICKeys?>(nil)
-    private let members = NIOLockedValueBox<[(name: String, host: String, place: OwnerStatus)]>([])
+    private let members = NIOLockedValueBox<[(name: String, host: String, place: ConnectionOwnerStatus)]>([])
     /// An index of ``members``, built on demand.
-    private let statusByOwner = NIOLockedValueBox<[QUICSocketGroupID.Owner: OwnerStatus]?>(nil)
+    private let statusByOwner = NIOLockedValueBox<[QUICSocketGroupID.Owner: ConnectionOwnerStatus]?>(nil)
 
     /// `node` and `host` are the names known to other members.
     ///
@@ -56,7 +56,7 @@ package final class QUICSharedState: Sendable {
     func socketGroupID(of sockets: QUICSockets) -> QUICSocketGroupID {
         QUICSocketGroupID(
             sockets.isInherited ? .host(self.localNames.host) : .node(self.localNames.node),
-            address: sockets.address.ipAddress ?? "",
+            addressHash: sockets.address.ipAddress ?? "",
             port: UInt16(clamping: sockets.address.port ?? 0)
         )
     }
@@ -65,7 +65,7 @@ package final class QUICSharedState: Sendable {
     package func apply(_ view: ClusterView) {
         let members = view.members.map { member in
             let address = try? SocketAddress(packedIPAddress: ByteBuffer(bytes: member.address.bytes), port: 0)
-            let place: OwnerStatus = if member.isLive, let address { .alive(address) } else { .gone }
+            let place: ConnectionOwnerStatus = if member.isLive, let address { .alive(address) } else { .gone }
             return (name: member.identity.name, host: member.metadata.host, place: place)
         }
         self.members.withLockedValue { $0 = members }
@@ -73,7 +73,7 @@ package final class QUICSharedState: Sendable {
     }
 
     /// Returns the liveness of the node or host that owns a connection, or nil if it is not a cluster member.
-    func status(of owner: QUICSocketGroupID.Owner) -> OwnerStatus? {
+    func status(of owner: QUICSocketGroupID.Owner) -> ConnectionOwnerStatus? {
         self.statusByOwner.withLockedValue { statusByOwner in
             if statusByOwner == nil {
                 let pairs = self.members.withLockedValue { $0 }.flatMap {

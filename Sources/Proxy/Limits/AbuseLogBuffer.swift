@@ -19,7 +19,7 @@ struct AbuseLogBuffer {
     private var entries: [Entry] = []
 
     /// Records a disconnect.
-    mutating func add(_ abuse: ClientAbuse, by peer: StreamPeer) {
+    mutating func add(_ abuse: ClientAbuse, by peer: MultiplexedClientInfo) {
         let (reason, listener, version) = (abuse.message, peer.listener.name, peer.version)
         if let index = self.entries.firstIndex(where: {
             $0.reason == reason && $0.listener == listener && $0.version == version

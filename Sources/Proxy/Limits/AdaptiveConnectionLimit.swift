@@ -7,13 +7,13 @@ struct AdaptiveConnectionLimit: Equatable {
     private static let highWatermark = 0.9
     private static let lowWatermark = 0.8
     /// The growth in usage needed to lower the limit again, so it is lowered at most twenty times.
-    private static let minUsageGrowth = 0.005
+    private static let minMemoryUsageGrowth = 0.005
 
     let minimum: Int
     let maximum: Int
     private(set) var value: Int
     /// The fraction of memory that was in use when the limit was last lowered.
-    private var usageWhenLowered = 0.0
+    private var memoryUsageAtLastReduction = 0.0
 
     init(minimum: Int, maximum: Int) {
         self.minimum = min(minimum, maximum)
@@ -26,10 +26,10 @@ struct AdaptiveConnectionLimit: Equatable {
     /// Call it every second.
     mutating func update(memory: Double, connections: Int) {
         if memory < Self.lowWatermark {
-            self.usageWhenLowered = 0
+            self.memoryUsageAtLastReduction = 0
             self.value = min(self.maximum, self.value + max(self.value / 10, self.minimum))
-        } else if memory >= Self.highWatermark, memory >= self.usageWhenLowered + Self.minUsageGrowth {
-            self.usageWhenLowered = memory
+        } else if memory >= Self.highWatermark, memory >= self.memoryUsageAtLastReduction + Self.minMemoryUsageGrowth {
+            self.memoryUsageAtLastReduction = memory
             self.value = max(self.minimum, min(self.value, connections) * 9 / 10)
         }
     }

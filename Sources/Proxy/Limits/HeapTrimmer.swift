@@ -33,9 +33,9 @@ package final class HeapTrimmer: Sendable {
     package func trimIfNeeded() async {
         try? await NIOThreadPool.singleton.runIfActive {
             self.policy.withLock { policy in
-                guard policy.shouldTrim(idle: Self.idleBytes) else { return }
+                guard policy.shouldTrim(idle: Self.freeResidentBytes) else { return }
                 Self.trim()
-                policy.didTrim(leaving: Self.idleBytes)
+                policy.didTrim(leaving: Self.freeResidentBytes)
             }
         }
     }
@@ -44,7 +44,7 @@ package final class HeapTrimmer: Sendable {
     static func trim() { _ = clinux_trim_heap(0) }
 
     /// An estimate of the free but resident bytes, which may include others such as thread stacks.
-    private static var idleBytes: Int {
+    private static var freeResidentBytes: Int {
         let heap = clinux_measure_heap()
         let used = Int(clamping: heap.used) + Int(clamping: heap.mapped)
         return max(0, min(Int(clamping: heap.free), (ProcessLimits.anonymousMemory ?? 0) - used))
@@ -56,7 +56,7 @@ package final class HeapTrimmer: Sendable {
 /// Page faults cost time, so memory that will soon be reused should stay.
 struct HeapTrimPolicy {
     /// The minimum number of free heap bytes that triggers a trim.
-    static let minBytes = 8 << 20
+    static let minBytesToTrim = 8 << 20
 
     private var untrimmableBytes = 0
     /// Whether the previous check found enough free memory.
@@ -65,7 +65,7 @@ struct HeapTrimPolicy {
     /// Returns true if two consecutive checks have found enough free memory.
     mutating func shouldTrim(idle: Int) -> Bool {
         self.untrimmableBytes = min(self.untrimmableBytes, idle)
-        let isEnough = idle - self.untrimmableBytes >= Self.minBytes
+        let isEnough = idle - self.untrimmableBytes >= Self.minBytesToTrim
         defer { self.wasAboveThreshold = isEnough }
         return isEnough && self.wasAboveThreshold
     }

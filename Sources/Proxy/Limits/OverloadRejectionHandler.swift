@@ -38,15 +38,15 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        self.worker.clientCapacity.activeRejections += 1
+        self.worker.clientCapacity.rejectionsInProgress += 1
         self.worker.countOverloadRejection(by: self.listener)
-        self.worker.timers.set(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.timeout)
+        self.worker.timers.setDeadline(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.timeout)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
         self.worker.timers.remove(self)
-        self.worker.clientCapacity.activeRejections -= 1
+        self.worker.clientCapacity.rejectionsInProgress -= 1
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -96,7 +96,7 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 struct ClientCapacity {
     /// The limit on client connections, common to all event loops.
     var connectionCounter = SlotCounter()
-    var activeRejections = 0
+    var rejectionsInProgress = 0
     var rejectedTotal: UInt64 = 0
 }
 
@@ -107,7 +107,7 @@ extension Worker {
     ///
     /// Otherwise its connection is closed immediately.
     var canSendOverloadResponse: Bool {
-        self.clientCapacity.activeRejections
+        self.clientCapacity.rejectionsInProgress
             < max(4, self.clientCapacity.connectionCounter.capacity / self.loopCount / 8)
     }
 

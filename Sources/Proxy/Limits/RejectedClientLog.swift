@@ -56,7 +56,7 @@ struct RejectedClientLog: Sendable {
     }
 
     /// Removes and returns the entries due for logging: the first rejection immediately, then a total per minute.
-    mutating func takeDue(now: Duration) -> [(limit: Limit, refusals: Rejections)] {
+    mutating func takeEntriesDueForLogging(now: Duration) -> [(limit: Limit, refusals: Rejections)] {
         self.lastLogged = self.lastLogged.filter { now - $0.value < Self.interval }
         let due = self.rejections.filter { self.lastLogged[$0.key] == nil }
         for limit in due.keys {
@@ -72,7 +72,7 @@ extension ProxyServer {
     func log(_ rejected: RejectedClientLog, now: Duration) {
         let due = self.rejectedClients.withLockedValue { all in
             all.merge(rejected)
-            return all.takeDue(now: now)
+            return all.takeEntriesDueForLogging(now: now)
         }
         for (limit, rejections) in due {
             let isRate = limit.reason == .rateLimited

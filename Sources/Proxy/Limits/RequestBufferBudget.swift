@@ -8,7 +8,7 @@ final class RequestBufferBudget: Sendable {
     private let bytes = Atomic<Int>(0)
 
     /// Whether optional body buffering is allowed.
-    var hasRoom: Bool { self.bytes.load(ordering: .relaxed) < Self.optionalBufferingLimit }
+    var allowsOptionalBuffering: Bool { self.bytes.load(ordering: .relaxed) < Self.optionalBufferingLimit }
 
     /// Adjusts the total of buffered request bytes by a positive or negative count.
     func adjust(by count: Int) {

@@ -36,7 +36,9 @@ struct ConnectionDispatcher: Sendable {
         whenClosed: (@Sendable () -> Void)?
     ) {
         whenArrived?()
-        guard !self.worker.isStopped, !connection.wasReset, !self.listener.rejects(connection.client?.address) else {
+        guard !self.worker.isStopped, !connection.wasReset,
+            !self.listener.rejectIfDeniedOrBanned(connection.client?.address)
+        else {
             close(connection.socket)
             whenClosed?()
             return

@@ -10,7 +10,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
     /// The limit on accepted connections that have not reached their event loop.
     ///
     /// While the loops lag, new connections are better left to another instance or the kernel's backlog.
-    private static let maxPending = 64
+    private static let maxUndispatchedConnections = 64
 
     private let distributor: Distributor
     private let hasFailed = Atomic(false)
@@ -35,7 +35,8 @@ final class InheritedAcceptor: ConnectionAcceptor {
 
         /// Whether one more connection may be accepted.
         var canAccept: Bool {
-            self.pendingCount.load(ordering: .relaxed) < InheritedAcceptor.maxPending && self.slots.available > 0
+            self.pendingCount.load(ordering: .relaxed) < InheritedAcceptor.maxUndispatchedConnections
+                && self.slots.available > 0
         }
 
         /// Hands a connection to the next event loop in turn.
@@ -81,11 +82,11 @@ final class InheritedAcceptor: ConnectionAcceptor {
         hooks.shouldAccept = { acceptState.shouldAccept(at: NIODeadline.now().uptimeNanoseconds) }
         hooks.hasCapacity = { distributor.canAccept }
         let first = dispatchers.first
-        hooks.exhausted = { code in
+        hooks.onResourceExhaustion = { code in
             errorLogger.logFailure(IOError(errnoCode: code, reason: "accept"))
             first?.worker.eventLoop.execute { first?.listener.metrics.acceptFailures &+= 1 }
         }
-        hooks.broken = { [weak acceptor] _ in
+        hooks.onSocketFailure = { [weak acceptor] _ in
             acceptor?.hasFailed.store(true, ordering: .relaxed)
             errorLogger.logSocketClosed()
         }

@@ -7,11 +7,11 @@ import Routing
 /// When dynamic configuration changes, only the groups whose routes differ are recompiled.
 final class ListenerRoutes: Sendable {
     /// Listener-wide settings derived from its routes.
-    struct Requirements {
+    struct DerivedSettings {
         /// The identity headers that are stripped from client requests for every host.
-        var hiddenHeaders: Set<String> = []
+        var strippedIdentityHeaders: Set<String> = []
         /// Headers that are stripped only for one host pattern; the key nil stands for routes without a host.
-        var hiddenHeadersByHost: [Route.Host?: HeaderNameSet] = [:]
+        var strippedIdentityHeadersByHost: [Route.Host?: HeaderNameSet] = [:]
         var identityHeaders: Set<String> = []
         /// The names of query parameters that carry tokens.
         var tokenParameters: Set<String> = []
@@ -24,10 +24,10 @@ final class ListenerRoutes: Sendable {
         init() {}
 
         fileprivate init(_ routes: [Route], of listener: Listener) {
-            self.hiddenHeaders = Set(routes.filter { !$0.hasHostScopedIdentity }.strippedHeaders)
+            self.strippedIdentityHeaders = Set(routes.filter { !$0.hasHostScopedIdentity }.strippedHeaders)
             for route in routes where route.hasHostScopedIdentity {
                 let names = HeaderNameSet([route].strippedHeaders)
-                self.hiddenHeadersByHost.merge(route.hostPatterns.map { ($0, names) }) { $0.union($1) }
+                self.strippedIdentityHeadersByHost.merge(route.hostPatterns.map { ($0, names) }) { $0.union($1) }
             }
             self.identityHeaders = Set(routes.identityHeaders)
             self.tokenParameters = Set(routes.compactMap { $0.authentication?.tokenParameter })
@@ -37,8 +37,8 @@ final class ListenerRoutes: Sendable {
         }
 
         fileprivate mutating func add(_ other: Self) {
-            self.hiddenHeaders.formUnion(other.hiddenHeaders)
-            self.hiddenHeadersByHost.merge(other.hiddenHeadersByHost) { $0.union($1) }
+            self.strippedIdentityHeaders.formUnion(other.strippedIdentityHeaders)
+            self.strippedIdentityHeadersByHost.merge(other.strippedIdentityHeadersByHost) { $0.union($1) }
             self.identityHeaders.formUnion(other.identityHeaders)
             self.tokenParameters.formUnion(other.tokenParameters)
             self.allowsUpgrades = self.allowsUpgrades || other.allowsUpgrades
@@ -52,7 +52,7 @@ final class ListenerRoutes: Sendable {
         /// Each route's access policy; empty if no route has one.
         let accessPolicies: [RouteAccessPolicy?]
         let oidcSites: [OIDCAuthenticatorSet.Site]
-        let requirements: Requirements
+        let derivedSettings: DerivedSettings
 
         init(
             _ compiled: CompiledRouteGroup,
@@ -65,12 +65,12 @@ final class ListenerRoutes: Sendable {
             }
             (self.compiled, self.accessPolicies) = (compiled, access.contains { $0 != nil } ? access : [])
             self.oidcSites = OIDCAuthenticatorSet.Site.all(of: compiled.routes, access)
-            self.requirements = Requirements(compiled.routes, of: listener)
+            self.derivedSettings = DerivedSettings(compiled.routes, of: listener)
         }
     }
 
     let router: Router
-    let requirements: Requirements
+    let derivedSettings: DerivedSettings
     /// The OIDC authenticators, or nil if no listener configures `openid`.
     let oidcAuthenticators: OIDCAuthenticatorSet?
     /// The error pages of the listener and its routes.
@@ -98,7 +98,7 @@ final class ListenerRoutes: Sendable {
         var oidcAuthenticators = previous?.oidcAuthenticators ?? OIDCAuthenticatorSet(limits.oidcSessions)
         var prepared = RouteSettingsCache(responses: listener.responseSettings, pageCache: self.errorPages)
         let layout = RouteGroupLayout(listener, previous: previous?.layout)
-        var (groups, requirements) = ([Group](), Requirements())
+        var (groups, derivedSettings) = ([Group](), DerivedSettings())
         for (index, routes) in layout.routes.enumerated() {
             if let known = previous?.groups.dropFirst(index).first, known.compiled.routes == routes {
                 groups.append(known)
@@ -113,11 +113,11 @@ final class ListenerRoutes: Sendable {
                     )
                 )
             }
-            requirements.add(groups[index].requirements)
+            derivedSettings.add(groups[index].derivedSettings)
         }
         oidcAuthenticators?.serveEndpoints(at: groups.flatMap(\.oidcSites))
-        (self.groups, self.requirements, self.layout, self.oidcAuthenticators) = (
-            groups, requirements, layout, oidcAuthenticators
+        (self.groups, self.derivedSettings, self.layout, self.oidcAuthenticators) = (
+            groups, derivedSettings, layout, oidcAuthenticators
         )
         self.router = Router(
             groups: groups.map(\.compiled),
@@ -135,10 +135,12 @@ final class ListenerRoutes: Sendable {
 
     /// The identity headers of the Ingresses for a request's host, and for the host pattern of its route; nil if there are none.
     func hostScopedHeaders(for request: RequestView, at place: RouteLocation) -> HeaderNameSet? {
-        guard !self.requirements.hiddenHeadersByHost.isEmpty else { return nil }
-        var names = self.requirements.hiddenHeadersByHost[.exact(request.normalizedHost)]
+        guard !self.derivedSettings.strippedIdentityHeadersByHost.isEmpty else { return nil }
+        var names = self.derivedSettings.strippedIdentityHeadersByHost[.exact(request.normalizedHost)]
         for host in self.groups[place.group].compiled.routes.dropFirst(place.index).first?.hostPatterns ?? [] {
-            if let more = self.requirements.hiddenHeadersByHost[host] { names = names?.union(more) ?? more }
+            if let more = self.derivedSettings.strippedIdentityHeadersByHost[host] {
+                names = names?.union(more) ?? more
+            }
         }
         return names
     }

@@ -21,7 +21,7 @@ struct ListenerSettings: Sendable {
     /// The CORS rules for requests without a route, if any.
     var cors: ListenerCORS?
     /// The identity headers that routes send to backends, if any.
-    var identityHeaderNames: IdentityNames?
+    var identityHeaderNames: IdentityHeaderNameSets?
     /// The router of a TCP listener; nil for other protocols.
     let streamRouter: TCPRouter?
     let headLimits: HeadLimits
@@ -44,9 +44,9 @@ struct ListenerSettings: Sendable {
     let acceptProxy: AddressSet
     /// The proxies whose forwarding headers are trusted.
     let trustedProxies: AddressSet
-    let headerTrust: TrustedForwardingHeaders
+    let trustedForwardingHeaders: TrustedForwardingHeaders
     /// Whether `accept_proxy` or trusted proxies are configured.
-    let hasProxyPeers: Bool
+    let hasDownstreamProxies: Bool
     /// The TLS settings for new connections; nil without TLS.
     let tls: ListenerTLS?
     let isHTTP2Enabled: Bool
@@ -80,15 +80,15 @@ struct ListenerSettings: Sendable {
     let maps: CompiledMaps?
 
     /// The names of identity headers.
-    struct IdentityNames: Sendable {
+    struct IdentityHeaderNameSets: Sendable {
         /// The headers stripped from client requests on every route.
         let stripped: HeaderNameSet
         /// All headers that authentication may set.
         let authenticated: HeaderNameSet
 
-        init?(_ requirements: ListenerRoutes.Requirements) {
+        init?(_ requirements: ListenerRoutes.DerivedSettings) {
             (self.stripped, self.authenticated) = (
-                HeaderNameSet(requirements.hiddenHeaders), HeaderNameSet(requirements.identityHeaders)
+                HeaderNameSet(requirements.strippedIdentityHeaders), HeaderNameSet(requirements.identityHeaders)
             )
             if self.stripped.isEmpty && self.authenticated.isEmpty { return nil }
         }
@@ -100,7 +100,7 @@ struct ListenerSettings: Sendable {
         /// Whether no route overrides the rules, so a preflight without a route can be allowed.
         let appliesToAllRoutes: Bool
 
-        init?(_ listener: Listener, _ requirements: ListenerRoutes.Requirements) {
+        init?(_ listener: Listener, _ requirements: ListenerRoutes.DerivedSettings) {
             guard let cors = listener.cors else { return nil }
             self.rules = CORSRules(cors)
             self.appliesToAllRoutes = !requirements.overridesCORS
@@ -156,7 +156,7 @@ struct ListenerSettings: Sendable {
             limits
             ?? SharedResources(
                 concurrencyLimits: ListenerConcurrencyLimits(listener),
-                tokenBuckets: TokenBucketTable(sets: 1)
+                tokenBuckets: TokenBucketTable(setCount: 1)
             )
         self.concurrencyLimits = limits.concurrencyLimits
         let factory = limits.limiterFactory(for: listener)
@@ -166,7 +166,7 @@ struct ListenerSettings: Sendable {
         (self.routes, self.router, self.accessPolicies, self.oidcAuthenticators) = (
             routes, routes.router, routes.accessPolicies, routes.oidcAuthenticators
         )
-        let requirements = routes.requirements
+        let requirements = routes.derivedSettings
         self.acmeChallengeResponder = HTTPChallengeResponder(
             limits.issuedCertificates,
             listener: listener,
@@ -177,7 +177,7 @@ struct ListenerSettings: Sendable {
         self.maps = limits.maps
         self.responseRules = try ResponsePolicy(listener.responseSettings, pageCache: routes.errorPages)
         self.cors = ListenerCORS(listener, requirements)
-        self.identityHeaderNames = IdentityNames(requirements)
+        self.identityHeaderNames = IdentityHeaderNameSets(requirements)
         self.streamRouter = listener.streams.map { TCPRouter($0) }
         let head = listener.limits
         self.headLimits = HeadLimits(headerSize: head.headerSize, headerCount: head.headerCount)
@@ -189,8 +189,8 @@ struct ListenerSettings: Sendable {
         self.acceptFrom = AddressSet(listener.acceptFrom)
         self.acceptProxy = AddressSet(listener.acceptProxy)
         self.trustedProxies = AddressSet(listener.trustedProxies)
-        self.headerTrust = TrustedForwardingHeaders(listener)
-        self.hasProxyPeers = !self.acceptProxy.isEmpty || !self.trustedProxies.isEmpty
+        self.trustedForwardingHeaders = TrustedForwardingHeaders(listener)
+        self.hasDownstreamProxies = !self.acceptProxy.isEmpty || !self.trustedProxies.isEmpty
         self.fallbackHost = Array(fallbackHost.utf8)
         self.upgrades = UpgradeProtocols(listener.upgrades)
         self.tls = tls
@@ -214,12 +214,12 @@ struct ListenerSettings: Sendable {
 extension ListenerSettings.SharedResources {
     fileprivate func limiterFactory(for listener: Listener) -> LimiterFactory {
         let bans = self.bans.map {
-            ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, buckets: self.tokenBuckets)
+            ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, rateLimitBuckets: self.tokenBuckets)
         }
         return LimiterFactory(
             listener: listener.name,
             table: self.tokenBuckets,
-            clients: self.clientConnectionCounts,
+            connectionCounts: self.clientConnectionCounts,
             bans: bans
         )
     }

@@ -34,11 +34,11 @@ final class LoopListener: @unchecked Sendable {
     var writesAccessLog = true
     var handshakeQueue = HandshakeQueue()
     /// The counters of a TCP listener.
-    var streamCounters = StreamCounters()
+    var streamCounters = TCPListenerCounters()
     /// The CAs that client certificates must currently chain to.
     var clientTrust: ClientTrust?
     /// Incremented when the trusted client CAs change, so that existing connections close after their next response.
-    var trustGeneration: UInt32 = 0
+    var clientCAGeneration: UInt32 = 0
 
     init(_ settings: ListenerSettings) {
         self.settings = settings
@@ -58,7 +58,7 @@ final class LoopListener: @unchecked Sendable {
 
 extension LoopListener {
     /// Returns whether a peer is denied or banned before anything is read from it, and counts the rejection.
-    func rejects(_ peer: IPAddress?) -> Bool {
+    func rejectIfDeniedOrBanned(_ peer: IPAddress?) -> Bool {
         let isAccepted = self.settings.acceptFrom.isEmpty || self.settings.acceptFrom.contains(peer)
         guard !isAccepted || self.settings.bans?.rejectsConnection(peer) == true else { return false }
         self.metrics.errorsByReason[Int((isAccepted ? LocalResponseReason.banned : .notAccepted).rawValue)] &+= 1
@@ -91,6 +91,6 @@ extension LoopListener {
         let current = self.settings.tls?.clientTrust
         guard current != self.clientTrust else { return }
         self.clientTrust = current
-        if current != nil { self.trustGeneration &+= 1 }
+        if current != nil { self.clientCAGeneration &+= 1 }
     }
 }

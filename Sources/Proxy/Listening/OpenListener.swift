@@ -78,7 +78,7 @@ extension ProxyServer {
                 guard let address = listener.address else {
                     throw ListeningSocket.Failure(
                         address: "socket \(listener.socket ?? "")",
-                        call: "systemd passed no such \(kind) socket, and the listener has no address",
+                        systemCall: "systemd passed no such \(kind) socket, and the listener has no address",
                         errno: ENOENT
                     )
                 }

@@ -32,7 +32,7 @@ struct RouteGroupLayout: Sendable {
         }
         var (routes, routeOffsets) = ([[Route]](repeating: [], count: count), [Int](repeating: 0, count: count))
         var buckets = [[Int]](repeating: [], count: self.dynamicGroups.isEmpty ? 0 : RouteGroup.wildcardBucket + 1)
-        routes[0] = listener.leadingGroup
+        routes[0] = listener.routesBeforeDynamicRoutes
         var start = routes[0].count
         for (group, index) in self.dynamicGroups {
             (routes[index], routeOffsets[index]) = (group.routes, start)

@@ -19,7 +19,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     private let errorLogger: AcceptErrorLogger
     private var nextDispatcherIndex = 0
     /// Whether the socket is registered with epoll.
-    private var isWatching = false
+    private var isRegisteredWithEpoll = false
     private var isClosed = false
     private let hasFailed = Atomic(false)
 
@@ -76,7 +76,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     private static let eventsPerAccept = 8
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
-        guard self.isWatching else { return }
+        guard self.isRegisteredWithEpoll else { return }
         // Querying the backlog is cheaper than a failed accept, which costs a tenth of a short request.
         let waiting = StreamSocket.acceptQueueLength(in: self.socket.descriptor)
         self.accept(
@@ -98,7 +98,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
                 self.dispatch(connection, of: slots)
             } catch {
                 self.handleAcceptError(error)
-                if !self.isWatching { return }
+                if !self.isRegisteredWithEpoll { return }
             }
         }
     }
@@ -120,7 +120,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
             self.unwatch()
             self.hasFailed.store(true, ordering: .relaxed)
             self.errorLogger.logSocketClosed()
-        case let code where IOError.exhaustionCodes.contains(code):
+        case let code where IOError.resourceExhaustionCodes.contains(code):
             self.errorLogger.logFailure(failure)
             self.unwatch()
             self.loop.scheduleTask(in: Self.retryDelay) { self.resumeAccepting() }
@@ -137,14 +137,14 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     }
 
     private func watch() -> Bool {
-        guard !self.isWatching else { return true }
-        self.isWatching = self.loop.watch(self.socket.descriptor, for: self)
-        return self.isWatching
+        guard !self.isRegisteredWithEpoll else { return true }
+        self.isRegisteredWithEpoll = self.loop.watch(self.socket.descriptor, for: self)
+        return self.isRegisteredWithEpoll
     }
 
     private func unwatch() {
-        guard self.isWatching else { return }
-        self.isWatching = false
+        guard self.isRegisteredWithEpoll else { return }
+        self.isRegisteredWithEpoll = false
         self.loop.unwatch(self.socket.descriptor)
     }
 
@@ -174,6 +174,6 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         self.unwatch()
         Glibc.close(self.socket.descriptor)
         // Keep the acceptor alive, because this event loop iteration may still have events for it.
-        self.loop.retainForIteration(self)
+        self.loop.retainUntilIterationEnds(self)
     }
 }

@@ -34,10 +34,10 @@ final class AccessLog: Sendable {
         let kept = previous?.destination == log.access ? previous?.output : nil
         self.output = kept ?? LogOutput(destination, maxBytes: Self.maxQueuedBytes, counts: counts)
         self.maxMessageSize = log.maxMessageSize
-        self.maxLineLength = destination.maxLine(log.maxMessageSize)
+        self.maxLineLength = destination.maxLineLength(log.maxMessageSize)
         self.template =
             if case .template(let template) = log.accessFormat {
-                AccessLogTemplate(template, redacts: log.redactsAccessLog, isStdout: log.access == .stdout)
+                AccessLogTemplate(template, redactsURLs: log.redactsAccessLog, isStdout: log.access == .stdout)
             } else {
                 nil
             }

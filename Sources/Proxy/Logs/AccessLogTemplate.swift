@@ -29,12 +29,12 @@ struct AccessLogTemplate: Sendable {
     /// Whether values need JSON escaping.
     private let isJSON: Bool
     /// Whether secrets in URLs are redacted by ``URLRedactor``.
-    private let redacts: Bool
+    private let redactsURLs: Bool
     /// Whether journald may read the lines, which treats a leading `<0>` as a priority.
     private let escapesPriorityPrefix: Bool
 
-    init(_ template: Template, redacts: Bool = true, isStdout: Bool = false) {
-        self.redacts = redacts
+    init(_ template: Template, redactsURLs: Bool = true, isStdout: Bool = false) {
+        self.redactsURLs = redactsURLs
         self.escapesPriorityPrefix = isStdout
         self.isJSON = if case .text(let text)? = template.parts.first { text.hasPrefix("{") } else { false }
         var clientValues: [CapturedValue] = []
@@ -110,7 +110,7 @@ struct AccessLogTemplate: Sendable {
                 Self.capture(in: &line) { line in
                     if let referer = request.header("referer") { self.write(url: referer, to: &line) }
                 }
-            case .value(.query) where self.redacts:
+            case .value(.query) where self.redactsURLs:
                 Self.capture(in: &line) { line in
                     URLRedactor.forEachSlice(ofQuery: head.query.slice(of: bytes)) { line.writeBytes($0) }
                 }
@@ -157,7 +157,7 @@ struct AccessLogTemplate: Sendable {
     }
 
     private func write(url: UnsafeRawBufferPointer, to line: inout ByteBuffer) {
-        if self.redacts {
+        if self.redactsURLs {
             URLRedactor.forEachSlice(of: url) { line.writeBytes($0) }
         } else {
             line.writeBytes(url)
@@ -259,7 +259,7 @@ struct AccessLogTemplate: Sendable {
     private func write(_ bytes: UnsafeRawBufferPointer, escapesSpaces: Bool = false, to output: inout [UInt8]) {
         if escapesSpaces, let space = bytes.firstIndex(of: UInt8(ascii: " ")) {
             self.write(UnsafeRawBufferPointer(rebasing: bytes[..<space]), to: &output)
-            output += EscapedByte.hex(bytes[space])
+            output += LogEscaping.hex(bytes[space])
             self.write(UnsafeRawBufferPointer(rebasing: bytes[(space + 1)...]), escapesSpaces: true, to: &output)
             return
         }
@@ -267,14 +267,14 @@ struct AccessLogTemplate: Sendable {
         if self.escapesPriorityPrefix, rest.first == UInt8(ascii: "<"),
             output.isEmpty || output.last == UInt8(ascii: "\n")
         {
-            output += EscapedByte.hex(UInt8(ascii: "<"))
+            output += LogEscaping.hex(UInt8(ascii: "<"))
             rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst())
         }
         while true {
             let plain = rest.unescapedPrefixLength
             output.append(contentsOf: rest[..<plain])
             guard plain < rest.count else { return }
-            output += self.isJSON ? EscapedByte.json(rest[plain]) : EscapedByte.hex(rest[plain])
+            output += self.isJSON ? LogEscaping.json(rest[plain]) : LogEscaping.hex(rest[plain])
             rest = UnsafeRawBufferPointer(rebasing: rest[(plain + 1)...])
         }
     }

@@ -67,7 +67,7 @@ extension ByteBuffer {
             let plain = rest.unescapedPrefixLength
             self.writeBytes(UnsafeRawBufferPointer(rebasing: rest[..<plain]))
             guard plain < rest.count else { return }
-            self.writeBytes(EscapedByte.json(rest[plain]))
+            self.writeBytes(LogEscaping.json(rest[plain]))
             rest = UnsafeRawBufferPointer(rebasing: rest[(plain + 1)...])
         }
     }
@@ -79,7 +79,7 @@ extension ByteBuffer {
 }
 
 /// Escape sequences for log output.
-enum EscapedByte {
+enum LogEscaping {
     /// Returns the JSON escape.
     static func json(_ byte: UInt8) -> [UInt8] {
         if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { return [UInt8(ascii: "\\"), byte] }
@@ -104,11 +104,11 @@ extension UnsafeRawBufferPointer {
             guard !Self.mayNeedEscaping(word) else { break }
             offset += 8
         }
-        while offset < self.count, Self.isPlain(self[offset]) { offset += 1 }
+        while offset < self.count, Self.needsNoJSONEscaping(self[offset]) { offset += 1 }
         return offset
     }
 
-    private static func isPlain(_ byte: UInt8) -> Bool {
+    private static func needsNoJSONEscaping(_ byte: UInt8) -> Bool {
         byte >= 0x20 && byte < 0x7F && byte != UInt8(ascii: "\"") && byte != UInt8(ascii: "\\")
     }
 

@@ -162,7 +162,7 @@ final class LoopAccessLog: @unchecked Sendable {
                 trace: trace,
                 retries: record.retries,
                 bytes: (requestBytes, record.bytesOut),
-                timeToRequestSent: record.elapsed(of: record.sentAt),
+                timeToRequestSent: record.elapsed(of: record.requestSentAt),
                 timeToFirstByte: record.elapsed(of: record.responseStartedAt),
                 totalDuration: total
             )
@@ -209,7 +209,7 @@ final class LoopAccessLog: @unchecked Sendable {
             writer.write(requestBytes)
             writer.write(",\"bytes_out\":")
             writer.write(record.bytesOut)
-            if let sent = record.elapsed(of: record.sentAt) {
+            if let sent = record.elapsed(of: record.requestSentAt) {
                 writer.write(",\"sent_ms\":")
                 writer.write(milliseconds: sent)
             }

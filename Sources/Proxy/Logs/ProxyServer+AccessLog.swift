@@ -14,7 +14,7 @@ struct AccessLogs {
     var lastReportedLoss: (bytes: UInt64, time: ContinuousClock.Instant)?
 
     /// Releases the replaced logs that are no longer in use, which closes them.
-    mutating func closeUnused() {
+    mutating func closeUnusedLogs() {
         for index in self.previous.indices.reversed() where isKnownUniquelyReferenced(&self.previous[index]) {
             self.previous.remove(at: index)
         }
@@ -77,7 +77,7 @@ extension ProxyServer {
     private func reportAccessLogProblems(isEnd: Bool) {
         let losses = self.accessLogLosses.current
         let (problem, hasChanged, lost) = self.accessLogs.withLockedValue { logs -> (String?, Bool, UInt64) in
-            logs.closeUnused()
+            logs.closeUnusedLogs()
             let problem = logs.current?.output.errorMessage
             defer { logs.lastReportedError = problem }
             let reported = logs.lastReportedLoss

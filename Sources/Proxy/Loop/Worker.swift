@@ -29,14 +29,14 @@ final class Worker: @unchecked Sendable {
     /// Buffers for response heads and small bodies.
     var responseBuffers = BufferRing()
     private(set) var pools: [LoopPool] = []
-    private var poolsByShared: [ObjectIdentifier: LoopPool] = [:]
+    private var loopPoolsBySharedPool: [ObjectIdentifier: LoopPool] = [:]
     private(set) var listeners: [LoopListener] = []
     /// The access log for new exchanges, if any.
     private(set) var accessLog: LoopAccessLog?
     let errorResponses: ErrorResponseWriter
     let fileCache = PerIterationFileCache()
     let requestRecorder = RequestRecorder()
-    var spans = LoopSpans()
+    var spans = LoopSpanBuffer()
     /// The loop's UDP state; nil in tests without real sockets.
     let datagrams: LoopDatagrams?
     var socketLoop: SocketLoop { self.requiredDatagrams.loop }
@@ -79,9 +79,9 @@ final class Worker: @unchecked Sendable {
     private(set) var bufferBudget = RequestBufferBudget()
     /// Beyond this limit, mirroring stops and requests that need more buffering for routing get 503.
     private static let maxBufferedBytes = 64 << 20
-    var canBuffer: Bool { self.bufferedBytes < Self.maxBufferedBytes }
+    var canBufferRequestData: Bool { self.bufferedBytes < Self.maxBufferedBytes }
     /// Whether bodies that could be streamed may be buffered.
-    var canBufferOptionally: Bool { self.canBuffer && self.bufferBudget.hasRoom }
+    var canBufferStreamableBodies: Bool { self.canBufferRequestData && self.bufferBudget.allowsOptionalBuffering }
     private(set) lazy var compressionScheduler = CompressionScheduler(eventLoop: self.eventLoop)
     private var allWorkers: [Worker] = []
     private var clock = WallClock()
@@ -108,7 +108,7 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Sets the list of all workers, by index, so that this one can wake requests queued on the others.
-    func setPeers(_ allWorkers: [Worker]) {
+    func setPeerWorkers(_ allWorkers: [Worker]) {
         self.allWorkers = allWorkers
         if let first = allWorkers.first { self.bufferBudget = first.bufferBudget }
     }
@@ -134,15 +134,15 @@ final class Worker: @unchecked Sendable {
     ) {
         let staying = Set(pools.changes.map { ObjectIdentifier($0.element) })
         var (old, new) = ([String: LoopPool](), [String: LoopPool]())
-        for pool in pools.displaced(in: self.pools) where !staying.contains(ObjectIdentifier(pool.shared)) {
-            old[pool.settings.name] = self.poolsByShared.removeValue(forKey: ObjectIdentifier(pool.shared))
+        for pool in pools.replacedElements(in: self.pools) where !staying.contains(ObjectIdentifier(pool.shared)) {
+            old[pool.settings.name] = self.loopPoolsBySharedPool.removeValue(forKey: ObjectIdentifier(pool.shared))
         }
         let patch = pools.map { shared in
             if let known = self.pool(of: shared) { return known }
             let (key, name) = (ObjectIdentifier(shared), shared.settings.name)
             guard let snapshot = snapshots[key] else { preconditionFailure("a new pool has no snapshot") }
             let pool = LoopPool(worker: self, shared: shared, snapshot: snapshot, previous: old[name])
-            (self.poolsByShared[key], new[name]) = (pool, pool)
+            (self.loopPoolsBySharedPool[key], new[name]) = (pool, pool)
             return pool
         }
         if !patch.changes.isEmpty || patch.count != self.pools.count { patch.apply(to: &self.pools) }
@@ -159,7 +159,7 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Returns this event loop's state for a pool, or nil if a reload has replaced the pool.
-    private func pool(of shared: SharedPool) -> LoopPool? { self.poolsByShared[ObjectIdentifier(shared)] }
+    private func pool(of shared: SharedPool) -> LoopPool? { self.loopPoolsBySharedPool[ObjectIdentifier(shared)] }
 
     func add(_ listener: LoopListener) {
         listener.pools = self.pools
@@ -177,7 +177,9 @@ final class Worker: @unchecked Sendable {
                 continue
             }
             // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
-            if (listener.settings.streamRouter == nil) != (new.streamRouter == nil) { listener.trustGeneration &+= 1 }
+            if (listener.settings.streamRouter == nil) != (new.streamRouter == nil) {
+                listener.clientCAGeneration &+= 1
+            }
             listener.settings = new
             listener.loadMaps(budget: self.matchBudget)
             listener.updateClientTrust()
@@ -215,7 +217,7 @@ final class Worker: @unchecked Sendable {
     func backendAddressesChanged(_ backend: SharedBackend, of shared: SharedPool) {
         self.datagrams?.backendAddressesChanged(backend, now: self.now)
         guard let pool = self.pool(of: shared) else { return }
-        for loopBackend in pool.usedBackends where loopBackend.shared === backend {
+        for loopBackend in pool.instantiatedBackends where loopBackend.shared === backend {
             pool.invalidateConnections(to: loopBackend)
         }
     }
@@ -226,7 +228,7 @@ final class Worker: @unchecked Sendable {
             let loopBackend = pool.backends.first(where: { $0.shared === backend })
         else { return 0 }
         let count = loopBackend.idleConnections.count + loopBackend.idleMirrorConnections.count
-        pool.closeIdle(loopBackend)
+        pool.closeIdleConnections(loopBackend)
         return count
     }
 
@@ -236,14 +238,14 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Dispatches a pool's queued requests if it has capacity.
-    func dispatchQueued(in shared: SharedPool) {
-        self.pool(of: shared)?.dispatchQueued()
+    func dispatchQueuedRequests(in shared: SharedPool) {
+        self.pool(of: shared)?.dispatchQueuedRequests()
     }
 
     /// Wakes another event loop to dispatch its queued requests for a pool.
     func wakeQueuedRequests(_ shared: SharedPool, loop: Int) {
         let other = self.allWorkers[loop]
-        other.eventLoop.execute { other.pool(of: shared)?.serveQueueOrWakePeer() }
+        other.eventLoop.execute { other.pool(of: shared)?.dispatchQueueOrWakeOtherLoop() }
     }
 
     /// Calls the event source's `iterationEnded()` at the end of the current event loop iteration.
@@ -251,11 +253,11 @@ final class Worker: @unchecked Sendable {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.iterationEnded() }
         }
-        loop.retainForIteration(source)
+        loop.retainUntilIterationEnds(source)
     }
 
     /// Schedules an event source to resume once the current call stack has unwound.
-    func continueSoon(_ source: SocketSource) {
+    func scheduleResume(_ source: SocketSource) {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.becameReady([], now: self.now) }
         }
@@ -302,7 +304,7 @@ final class Worker: @unchecked Sendable {
 
     /// Returns a finished exchange to the pool for immediate reuse.
     func recycle(_ exchange: Exchange) {
-        if self.spareExchanges.count < BufferPool.maxSpare { self.spareExchanges.append(exchange) }
+        if self.spareExchanges.count < BufferPool.maxSpareBuffers { self.spareExchanges.append(exchange) }
     }
 
     func add(_ connection: any MultiplexedClientConnection) {
@@ -375,7 +377,7 @@ final class Worker: @unchecked Sendable {
         self.datagrams?.stop(now: self.now)
         // Log the sessions that were just ended.
         self.datagrams?.loop.endIteration()
-        for pool in self.pools { pool.closeAllIdle() }
+        for pool in self.pools { pool.closeAllIdleConnections() }
         self.accessLog?.flush()
         self.spans.flush()
         self.timers.stop()

@@ -44,7 +44,7 @@ extension Worker {
                 )
             }
         } catch {
-            for worker in workers { worker.socketLoop.finish() }
+            for worker in workers { worker.socketLoop.initiateShutdown() }
             throw error
         }
         return workers

@@ -46,7 +46,7 @@ final class MapLoader: Sendable {
     func read(_ configuration: Configuration) throws {
         defer { ValidatedMapCache.shared.removeAll() }
         var files = self.state.withLockedValue { $0.files }
-        for file in files { _ = file.refresh() }
+        for file in files { _ = file.reloadIfChanged() }
         let maps = try configuration.maps.compactMap { map in
             let tables = try map.tables.map { source in
                 guard case .file(let path) = source.source else {
@@ -76,7 +76,7 @@ final class MapLoader: Sendable {
     func refresh(_ logger: Logger) {
         for file in self.state.withLockedValue({ $0.files }) {
             var metadata: Logger.Metadata = ["file": "\(file.table.path ?? "")"]
-            switch file.refresh() {
+            switch file.reloadIfChanged() {
             case .none: break
             case .reloaded: logger.notice("map reloaded", metadata: metadata)
             case .rejected(let reason):

@@ -62,7 +62,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         let worker = self.pool.worker
         self.failover = failover
         self.awaitsHandshake = tls != nil
-        worker.timers.set(self, now: worker.now, after: failover.timeout)
+        worker.timers.setDeadline(self, now: worker.now, after: failover.timeout)
         let header = self.request?.proxyHeader
         let connection = worker.connector.connect(to: failover.address, by: tls, after: header, for: worker)
         self.attach(connection)
@@ -94,7 +94,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private func write(now: UInt64) {
         guard let bytes = self.request?.bytes else { return }
         // One response timeout covers both sending the request and reading the response.
-        self.pool.worker.timers.set(self, now: now, after: self.pool.settings.responseTimeout)
+        self.pool.worker.timers.setDeadline(self, now: now, after: self.pool.settings.responseTimeout)
         self.connection?.send(bytes)
     }
 
@@ -146,25 +146,25 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         let isReusable = self.keepsAlive && isClean && self.request?.usesConnectionAuth != true
         self.finish(self.outcome)
         self.isReused = true
-        guard isReusable, self.sender.addIdle(self) else {
+        guard isReusable, self.sender.addIdleConnection(self) else {
             self.close()
             return
         }
         let now = self.pool.worker.now
-        self.pool.worker.timers.set(self, now: now, after: self.pool.settings.keepaliveTimeout)
+        self.pool.worker.timers.setDeadline(self, now: now, after: self.pool.settings.keepaliveTimeout)
     }
 
     /// Handles the close, completing or retrying any request in flight.
     private func handleClose() {
         guard self.request != nil else {
-            self.sender.removeIdle(self)
+            self.sender.removeIdleConnection(self)
             return
         }
         if let body = self.body {
-            self.finish(body.endsByClosing ? self.outcome : .failed(.connection(.responseIncomplete)))
+            self.finish(body.isCloseDelimited ? self.outcome : .failed(.connection(.responseIncomplete)))
         } else if self.isReused, self.responseBuffer.readableBytes == 0 {
             // A stale keep-alive connection is not a backend failure.
-            if let request = self.request.take() { self.sender.retryStale(request) }
+            if let request = self.request.take() { self.sender.retryAfterStaleConnection(request) }
         } else {
             self.finish(.failed(.connection(.connectionTerminated)))
         }
@@ -190,7 +190,7 @@ extension MirrorConnection: ConnectionDelegate {
         self.connection?.read()
         let worker = self.pool.worker
         if self.awaitsHandshake {
-            worker.timers.set(self, now: worker.now, after: self.pool.settings.responseTimeout)
+            worker.timers.setDeadline(self, now: worker.now, after: self.pool.settings.responseTimeout)
         } else {
             self.write(now: worker.now)
         }
@@ -226,7 +226,7 @@ extension MirrorConnection: ConnectionDelegate {
         self.responseBuffer = ByteBuffer()
         switch self.body?.isComplete == true ? .complete : self.body?.read(&rest, as: .plain, emit: { _ in }) {
         case .complete:
-            let isClean = rest.readableBytes == 0 && self.body?.isAmbiguous != true
+            let isClean = rest.readableBytes == 0 && self.body?.hasAmbiguousFraming != true
             self.responseCompleted(isClean: isClean)
         case .needsMore: self.responseBuffer = rest
         case .failed, nil:
@@ -246,14 +246,14 @@ extension MirrorConnection: ConnectionDelegate {
             self.handleClose()
             return
         }
-        switch failover.failed(self.connectError ?? error ?? ChannelError.eof, now: self.pool.worker.now) {
+        switch failover.recordFailure(self.connectError ?? error ?? ChannelError.eof, now: self.pool.worker.now) {
         case .next(let rest): if let request = self.takeRequest() { self.sender.connect(rest, request) }
         case .exhausted(let reason): self.connectFailed(reason)
         }
     }
 }
 
-extension MirrorConnection: StreamOwner {
+extension MirrorConnection: UpstreamStreamRequester {
     func streamOpened(_ connection: Connection, isReused: Bool) {
         self.isReused = isReused
         self.attach(connection)

@@ -69,7 +69,7 @@ final class MirrorSender {
         var secured: TLSConnectionState?
         if let tls = self.pool.shared.tls {
             let host = self.pool.requestedHost(of: request.bytes)
-            guard let handler = try? tls.handler(for: request.lease.backend.shared.endpoint, host: host) else {
+            guard let handler = try? tls.makeTLSHandler(for: request.lease.backend.shared.endpoint, host: host) else {
                 self.requestEnded(request, .failed(.connection(.backendUnreachable)))
                 return
             }
@@ -102,7 +102,7 @@ final class MirrorSender {
     }
 
     /// Retries an idempotent request whose reused connection closed before any response.
-    func retryStale(_ request: consuming MirrorRequest) {
+    func retryAfterStaleConnection(_ request: consuming MirrorRequest) {
         if request.method.isIdempotent { self.connect(request) } else { self.drop(request) }
     }
 
@@ -120,9 +120,9 @@ final class MirrorSender {
     /// Pools a connection.
     ///
     /// Returns false if the pool is full or the connection is dedicated to one client or host.
-    func addIdle(_ connection: MirrorConnection) -> Bool {
+    func addIdleConnection(_ connection: MirrorConnection) -> Bool {
         let backend = connection.backend
-        guard !self.pool.settings.partitionsConnections, connection.generation == backend.generation,
+        guard !self.pool.settings.restrictsConnectionReuse, connection.generation == backend.generation,
             self.pool.allowsKeepAlive(backend: backend),
             backend.idleMirrorConnections.count < self.pool.settings.maxIdleConnections
         else { return false }
@@ -131,12 +131,12 @@ final class MirrorSender {
     }
 
     /// Removes an idle connection that has closed.
-    func removeIdle(_ connection: MirrorConnection) {
+    func removeIdleConnection(_ connection: MirrorConnection) {
         connection.backend.idleMirrorConnections.removeAll { $0 === connection }
     }
 
     /// Closes a backend's idle mirror connections.
-    func closeIdle(_ backend: LoopBackend) {
+    func closeIdleConnections(_ backend: LoopBackend) {
         let connections = backend.idleMirrorConnections
         backend.idleMirrorConnections = []
         for connection in connections { connection.close() }

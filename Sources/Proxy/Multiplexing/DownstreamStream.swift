@@ -12,7 +12,7 @@ final class DownstreamStream: StreamConnectionAdapter {
     struct MalformedRequest { let reason: LocalResponseReason }
 
     let connection: any MultiplexedClientConnection
-    let peer: StreamPeer
+    let peer: MultiplexedClientInfo
     private var hasStarted = false
     /// Whether the client has half-closed the whole connection, and so sends no more window updates.
     private(set) var isConnectionHalfClosed = false
@@ -58,7 +58,7 @@ final class DownstreamStream: StreamConnectionAdapter {
 
     /// Resets an incomplete request when the client half-closes the connection.
     func inputClosed() {
-        if !self.requestsUpgrade, !self.stream.isMessageComplete, self.stream.violation == nil { self.cancel() }
+        if !self.requestsUpgrade, !self.stream.isInboundMessageComplete, self.stream.violation == nil { self.cancel() }
     }
 
     /// Sends gRPC error trailers for a response that has already started.
@@ -78,7 +78,7 @@ final class DownstreamStream: StreamConnectionAdapter {
 
     /// End of input is reported only for tunnels, after all their data.
     override var hasInputEnded: Bool {
-        self.requestsUpgrade && (self.stream.isMessageComplete || self.isConnectionHalfClosed)
+        self.requestsUpgrade && (self.stream.isInboundMessageComplete || self.isConnectionHalfClosed)
     }
 
     /// Records that the backend connection failed, so that the stream is reset (RFC 8441 section 5).

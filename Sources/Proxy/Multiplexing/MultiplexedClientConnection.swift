@@ -2,7 +2,7 @@ import HTTPWire
 
 /// An HTTP/2 or HTTP/3 client connection.
 protocol MultiplexedClientConnection: MultiplexedConnection {
-    var peer: StreamPeer { get }
+    var peer: MultiplexedClientInfo { get }
     /// The address that the client connected to; nil for a Unix socket.
     var localEndpoint: ProxyProtocolHeader.AddressAndPort? { get }
 
@@ -20,13 +20,13 @@ protocol MultiplexedClientConnection: MultiplexedConnection {
 }
 
 /// The client details shared by all streams of a connection.
-final class StreamPeer {
+final class MultiplexedClientInfo {
     let version: HTTPVersion
     let listener: LoopListener
     /// The client's TLS details, or nil for cleartext connections.
     let tls: (any ClientTLSInfo)?
     /// The listener's client CA generation when the connection was accepted.
-    let trustGeneration: UInt32
+    let clientCAGeneration: UInt32
     let client: RequestClient
     let clientAddress: String
     /// Set if the connection has a PROXY header or comes from a trusted proxy.
@@ -38,19 +38,19 @@ final class StreamPeer {
         _ version: HTTPVersion,
         listener: LoopListener,
         tls: (any ClientTLSInfo)?,
-        trustGeneration: UInt32,
+        clientCAGeneration: UInt32,
         client: RequestClient,
         origin: ClientOrigin?
     ) {
         self.version = version
         self.listener = listener
         self.tls = tls
-        self.trustGeneration = trustGeneration
+        self.clientCAGeneration = clientCAGeneration
         self.client = client
         self.clientAddress = client.addressString
         self.origin = origin
     }
 
     /// Whether the listener was removed or its trusted client CAs have changed.
-    var shouldDrain: Bool { self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration }
+    var shouldDrain: Bool { self.listener.isRemoved || self.clientCAGeneration != self.listener.clientCAGeneration }
 }

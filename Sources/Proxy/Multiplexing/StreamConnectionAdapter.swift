@@ -19,7 +19,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     /// Whether a delegate call is in progress.
     ///
     /// Reads requested during it are served afterwards.
-    private final var isNotifying = false
+    private final var isInDelegateCall = false
     private final var didReportInputEnd = false
     /// Outgoing body bytes waiting to be sent.
     private final var outboundBody = OutputQueue()
@@ -54,9 +54,9 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     /// Calls the delegate, deferring any read that it requests to the next delivery.
     final func notifyDelegate(_ body: (any ConnectionDelegate) -> Void) {
         guard let delegate = self.delegate else { return }
-        self.isNotifying = true
+        self.isInDelegateCall = true
         body(delegate)
-        self.isNotifying = false
+        self.isInDelegateCall = false
     }
 
     /// Whether to report the end of input.
@@ -87,12 +87,12 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     override final func read() {
         self.isReadRequested = true
-        if self.pendingInput != nil, !self.isNotifying { self.parent.worker.continueSoon(self) }
+        if self.pendingInput != nil, !self.isInDelegateCall { self.parent.worker.scheduleResume(self) }
     }
 
     override final func becameReady(_ events: SocketEvents, now: UInt64) { self.deliverInput() }
 
-    override final var mayHaveMore: Bool { false }
+    override final var mayHaveMoreInput: Bool { false }
 
     // MARK: Output
 
@@ -136,7 +136,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
             self.isWritable = true
             self.notifyDelegate { $0.becameWritable() }
         }
-        guard self.isEndingOutput, self.stream.isSent else { return }
+        guard self.isEndingOutput, self.stream.isOutboundMessageSent else { return }
         self.isEndingOutput = false
         self.notifyDelegate { $0.outputEnded() }
     }
@@ -179,7 +179,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     private final func end() {
         guard self.isOpen else { return }
         // The request and response may both complete before the delegate has read all buffered input.
-        if self.stream.isMessageComplete, self.pendingInput != nil {
+        if self.stream.isInboundMessageComplete, self.pendingInput != nil {
             self.isReadRequested = true
             self.deliverInput()
         }

@@ -26,7 +26,7 @@ final class OIDCAuthenticator: Sendable {
         /// The session table's change count when the cookie was last validated.
         ///
         /// Any later change may be a logout, and voids ``validUntil``.
-        let validAtChangeCount = Atomic<UInt64>(0)
+        let tableChangeCountAtValidation = Atomic<UInt64>(0)
 
         init(_ session: OIDCSession, sealedValue: [UInt8], host: String, rules: Route.OIDC) {
             (self.sealedValue, self.host, self.id, self.revision) = (sealedValue, host, session.id, session.revision)
@@ -64,7 +64,7 @@ final class OIDCAuthenticator: Sendable {
     {
         let (now, changes) = (WallClock.milliseconds, self.sessionManager.table.writeCount)
         let presented = cookies.withValue(of: self.cookieName) { self.cachedSession($0, at: request.requestedHost) }
-        if let presented, presented.validAtChangeCount.load(ordering: .acquiring) == changes,
+        if let presented, presented.tableChangeCountAtValidation.load(ordering: .acquiring) == changes,
             now < presented.validUntil.load(ordering: .relaxed), let client = presented.client
         {
             return .known(.admitted(client))
@@ -81,10 +81,10 @@ final class OIDCAuthenticator: Sendable {
                 min(presented.expiry, max(presented.refreshTimes.due, backoff)),
                 ordering: .relaxed
             )
-            presented.validAtChangeCount.store(changes, ordering: .releasing)
+            presented.tableChangeCountAtValidation.store(changes, ordering: .releasing)
         }
         guard now >= cached.refreshTimes.due,
-            !self.sessionManager.isRefreshSettled(cached.id, revision: cached.revision)
+            !self.sessionManager.isRefreshDoneOrInBackoff(cached.id, revision: cached.revision)
         else {
             return .known(
                 self.verdict(on: cached, presented: presented, isBrowser: Self.redirectPolicy.shouldRedirect(request))

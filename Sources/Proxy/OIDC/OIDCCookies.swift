@@ -8,7 +8,7 @@ struct OIDCCookies: Sendable {
     /// The maximum number of OIDC cookies processed per request.
     ///
     /// Browsers keep up to 180 cookies per site.
-    private static let maxCount = 200
+    private static let maxCookieCount = 200
 
     /// The cookies in `Cookie` header syntax, without the name prefix.
     private var cookieBytes: [UInt8] = []
@@ -35,10 +35,10 @@ struct OIDCCookies: Sendable {
     mutating func removeAll() { if !self.cookieBytes.isEmpty { self.cookieBytes.removeAll(keepingCapacity: true) } }
 
     /// Returns the remainder of each cookie name that has the given prefix.
-    func names(after beginning: String) -> [String] {
+    func cookieNameSuffixes(after beginning: String) -> [String] {
         self.cookieBytes.withUnsafeBytes { list in
             var (pairs, names) = (CookiePairs(list), [String]())
-            while names.count < Self.maxCount, let name = pairs.next()?.name {
+            while names.count < Self.maxCookieCount, let name = pairs.next()?.name {
                 guard name.starts(with: beginning.utf8) else { continue }
                 names.append(String(decoding: name.dropFirst(beginning.utf8.count), as: UTF8.self))
             }
@@ -72,7 +72,7 @@ struct OIDCCookies: Sendable {
     ) -> RequestDestination {
         let parser = exchange.parser
         var lines: ByteRange?
-        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
             let field = parser.header(index)
             lines = ByteRange(from: lines?.offset ?? field.line.offset, to: field.line.end)
             var pairs = CookiePairs(field.value.slice(of: raw))
@@ -120,12 +120,12 @@ struct OIDCCookies: Sendable {
         }
         for index in 0..<parser.headerCount {
             let field = parser.header(index)
-            if field.known != .cookie, field.line.offset >= lines.offset, field.line.end <= lines.end {
+            if field.knownHeader != .cookie, field.line.offset >= lines.offset, field.line.end <= lines.end {
                 add(field.line.slice(of: raw))
             }
         }
         var hasOthers = false
-        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
             var pairs = CookiePairs(parser.header(index).value.slice(of: raw))
             while let pair = pairs.next() {
                 guard !self.isOIDCCookie(pair) else { continue }

@@ -60,7 +60,7 @@ final class OIDCLoginFlow: Sendable {
     /// The longest return target stored in `state`.
     ///
     /// Longer ones go in a cookie, since providers limit URL length.
-    private static let maxTargetSize = 600
+    private static let maxReturnTargetLength = 600
 
     let sessionManager: OIDCSessionManager
     private let paths: (callback: [UInt8], signOut: [UInt8])
@@ -117,20 +117,25 @@ final class OIDCLoginFlow: Sendable {
             return Self.failureVerdict(error, retryAt: info.returnTarget)
         }
         var random = SystemRandomNumberGenerator()
-        let known = info.cookies.names(after: "tab-").first {
-            $0.utf8.count == 22 && $0.utf8.allSatisfy(Base64.isURLDigit)
+        let known = info.cookies.cookieNameSuffixes(after: "tab-").first {
+            $0.utf8.count == 22 && $0.utf8.allSatisfy(Base64.isInURLAlphabet)
         }
         let browser = known ?? Base64.text(of: random.bytes(16), as: .url)
         let seconds = OIDCLoginAttempt.lifetime / 1_000
         var cookies = [OIDCCookies.setCookieHeader("tab-\(browser)", Array("1".utf8), seconds: seconds)]
-        var attempt = OIDCLoginAttempt(target: info.returnTarget, now: WallClock.milliseconds, using: &random)
-        if info.returnTarget.utf8.count > Self.maxTargetSize {
+        var attempt = OIDCLoginAttempt(
+            originalRequestTarget: info.returnTarget,
+            now: WallClock.milliseconds,
+            using: &random
+        )
+        if info.returnTarget.utf8.count > Self.maxReturnTargetLength {
             let page = Base64.encode(Array(info.returnTarget.utf8), as: .url)
             if page.count <= OIDCSession.maxCookieSize {
                 cookies.append(OIDCCookies.setCookieHeader("page", page, seconds: seconds))
             }
             let path = info.returnTarget.prefix { $0 != "?" }
-            attempt.target = "\(path.utf8.count > Self.maxTargetSize ? "/" : path) \(Self.digest(of: page))"
+            attempt.originalRequestTarget =
+                "\(path.utf8.count > Self.maxReturnTargetLength ? "/" : path) \(Self.digest(of: page))"
         }
         let state = self.sessionManager.sealer.seal(attempt, context: "state \(info.host) \(browser)", using: &random)
         let url = metadata.loginURL(
@@ -153,13 +158,13 @@ final class OIDCLoginFlow: Sendable {
 
     private func loginAttempt(of info: RequestInfo) -> OIDCLoginAttempt? {
         guard let state = info.query["state"].map({ Array($0.utf8) }) else { return nil }
-        return info.cookies.names(after: "tab-").lazy.compactMap {
+        return info.cookies.cookieNameSuffixes(after: "tab-").lazy.compactMap {
             self.sessionManager.sealer.open(OIDCLoginAttempt.self, state, context: "state \(info.host) \($0)")
         }.first
     }
 
     private func completeLogin(_ attempt: OIDCLoginAttempt, _ info: RequestInfo) async -> Authentication.Verdict {
-        let parts = attempt.target.split(separator: " ")
+        let parts = attempt.originalRequestTarget.split(separator: " ")
         var (target, cookies) = (String(parts.first ?? "/"), [RawHeader]())
         if parts.count == 2, let page = info.cookies["page"], Self.digest(of: page) == parts[1],
             let bytes = Base64.decode(page, as: .url)
@@ -170,7 +175,7 @@ final class OIDCLoginFlow: Sendable {
         }
         // Ignore the code and redirect: a logged-in user gets the page, and anyone else starts a new login.
         guard WallClock.milliseconds < attempt.startedAt + OIDCLoginAttempt.lifetime,
-            !self.sessionManager.isUsed(attempt)
+            !self.sessionManager.isLoginAttemptCompleted(attempt)
         else {
             return .customResponse(
                 Self.redirect(to: info.origin + target, cookies: cookies),
@@ -310,7 +315,7 @@ final class OIDCLoginFlow: Sendable {
         return self.respond(
             status,
             cookies + [type],
-            body: DefaultErrorPage.page(metadata, title: title, advice: advice, link: link)
+            body: DefaultErrorPage.htmlPage(metadata, title: title, advice: advice, link: link)
         )
     }
 

@@ -87,7 +87,7 @@ final class OIDCProviderClient: Sendable {
     // MARK: Tokens
 
     /// Exchanges an authorization code or refresh token for tokens.
-    func requestTokens(for grant: OIDCProviderMetadata.Pairs) async throws(OIDCError) -> OIDCTokenResponse {
+    func requestTokens(for grant: OIDCProviderMetadata.NameValuePairs) async throws(OIDCError) -> OIDCTokenResponse {
         let metadata = try await self.metadata()
         do throws(OIDCError) {
             let response = try await self.post(grant, to: metadata.tokenEndpoint, by: metadata)
@@ -145,7 +145,7 @@ final class OIDCProviderClient: Sendable {
         return response.body
     }
 
-    private func post(_ pairs: OIDCProviderMetadata.Pairs, to url: String, by metadata: OIDCProviderMetadata)
+    private func post(_ pairs: OIDCProviderMetadata.NameValuePairs, to url: String, by metadata: OIDCProviderMetadata)
         async throws(OIDCError)
         -> HTTPClient.Response
     {
@@ -162,7 +162,7 @@ final class OIDCProviderClient: Sendable {
     private func send(
         _ url: String,
         method: String = "GET",
-        headers: OIDCProviderMetadata.Pairs,
+        headers: OIDCProviderMetadata.NameValuePairs,
         body: [UInt8] = [],
         timeout: Duration = OIDCProviderClient.timeouts.tokens
     ) async throws(OIDCError) -> HTTPClient.Response {

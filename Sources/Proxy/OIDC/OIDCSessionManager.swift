@@ -28,7 +28,7 @@ final class OIDCSessionManager: Sendable {
 
     static let tombstoneRevision = UInt32.max
     /// Milliseconds between refresh attempts while the provider is unavailable.
-    private static let backoffTime: UInt64 = 30_000
+    private static let refreshBackoffMilliseconds: UInt64 = 30_000
 
     let provider: OIDCProviderClient
     let sealer: OIDCSealer
@@ -67,7 +67,7 @@ final class OIDCSessionManager: Sendable {
     // MARK: Login and logout
 
     /// Whether any node has already completed this login attempt.
-    func isUsed(_ attempt: OIDCLoginAttempt) -> Bool {
+    func isLoginAttemptCompleted(_ attempt: OIDCLoginAttempt) -> Bool {
         self.table[EntryKind.loginCompleted.key(attempt.sessionID)] != nil
     }
 
@@ -124,7 +124,7 @@ final class OIDCSessionManager: Sendable {
     // MARK: Refreshing
 
     /// Whether this revision has been refreshed, or its refresh is in backoff.
-    func isRefreshSettled(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
+    func isRefreshDoneOrInBackoff(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
         self.table[EntryKind.backoff.key(id)]?.end ?? 0 > WallClock.milliseconds
             || self.table[EntryKind.session.key(id)]?.inlineValue ?? 0 > revision
     }
@@ -145,7 +145,7 @@ final class OIDCSessionManager: Sendable {
 
     func waitForRefresh(_ id: (high: UInt64, low: UInt64), revision: UInt32, within time: Duration) async {
         let end = ContinuousClock.now + time
-        while !self.isRefreshSettled(id, revision: revision), .now < end {
+        while !self.isRefreshDoneOrInBackoff(id, revision: revision), .now < end {
             try? await Task.sleep(for: .milliseconds(10))
         }
     }
@@ -158,7 +158,7 @@ final class OIDCSessionManager: Sendable {
         let key = EntryKind.session.key(session.id)
         // Check under the lock: a refresh stores its result before it leaves the in-progress set.
         let isDue = self.registry.refreshesInProgress.withLockedValue {
-            !self.isRefreshSettled(session.id, revision: session.revision) && $0.own.insert(key).inserted
+            !self.isRefreshDoneOrInBackoff(session.id, revision: session.revision) && $0.own.insert(key).inserted
         }
         if isDue {
             Task {
@@ -188,12 +188,12 @@ final class OIDCSessionManager: Sendable {
             try session.apply(tokens, claims: claims, now: WallClock.milliseconds)
             records = self.store(session, at: host)
         } catch .unavailable {
-            let (now, end) = (WallClock.milliseconds, WallClock.milliseconds + Self.backoffTime)
+            let (now, end) = (WallClock.milliseconds, WallClock.milliseconds + Self.refreshBackoffMilliseconds)
             // The entry outlives the backoff so that no request blocks on the next attempt.
             records = self.writeEntry(
                 .backoff,
                 of: previous,
-                SharedTableEntry(time: now, end: end, expiry: end + 10 * Self.backoffTime)
+                SharedTableEntry(time: now, end: end, expiry: end + 10 * Self.refreshBackoffMilliseconds)
             )
         } catch {
             return await self.endSession(previous)

@@ -69,7 +69,7 @@ package final class OIDCSessionRegistry: Sendable {
     /// Reads the cookie keys for the configuration about to be compiled.
     ///
     /// May block.
-    func readKeys(for configuration: Configuration) throws {
+    func loadCookieEncryptionKeys(for configuration: Configuration) throws {
         let isEnabled = configuration.listeners.contains(where: \.hasOIDC)
         let secrets = isEnabled ? try self.keySource?(configuration).keys.map(\.secret) : nil
         self.state.withLockedValue { $0.secrets = secrets ?? [] }

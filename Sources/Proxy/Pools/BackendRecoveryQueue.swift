@@ -46,7 +46,7 @@ final class BackendRecoveryQueue: TimedObject {
 
     private func setTimer() {
         let worker = self.pool.worker
-        worker.timers.set(self, now: worker.now, after: Self.retryInterval)
+        worker.timers.setDeadline(self, now: worker.now, after: Self.retryInterval)
     }
 }
 

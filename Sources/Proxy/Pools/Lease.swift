@@ -15,7 +15,7 @@ struct Lease: ~Copyable {
         self.pool = pool
         self.backend = backend
         self.acquiredAt = now
-        pool.shared.activity.wake()
+        pool.shared.activity.markActive()
     }
 
     deinit { self.pool.leaseEnded(at: self.backend, began: self.acquiredAt) }

@@ -33,9 +33,9 @@ final class LoopBackend: @unchecked Sendable {
     /// it sent none.
     var sendsDataFirst: Bool?
     /// Whether exchanges have already been moved off this backend since it went down.
-    var hasFailedOver = false
+    var didFailOverRequests = false
     /// Whether the backend's TCP streams have already been told to close.
-    var hasEndedStreams = false
+    var didCloseTCPStreams = false
     /// The sticky sessions seen while the backend accepts no new work; nil before the first.
     @Boxed var recentStickySessions: RecentSessions?
     fileprivate var counter: BackendCounter
@@ -99,22 +99,22 @@ struct LoopBackends {
     /// The version of the ``PoolBackendList`` that this list reflects.
     private var listGeneration: Int
     /// The accumulated counters of removed backends.
-    private let removedCounter: BackendCounter
+    private let removedBackendCounter: BackendCounter
 
     /// Creates the list, carrying over counters from before a reload.
     init(_ backendList: PoolBackendList, previous: LoopBackends? = nil) {
-        let former = previous?.removedCounter ?? BackendCounter()
-        self.removedCounter = former
+        let former = previous?.removedBackendCounter ?? BackendCounter()
+        self.removedBackendCounter = former
         self.listGeneration = backendList.generation
-        var known = previous?.byIdentity ?? [:]
+        var known = previous?.backendsBySharedIdentity ?? [:]
         self.current = backendList.backends.enumerated().map { index, shared in
             let counter = known.removeValue(forKey: ObjectIdentifier(shared))?.counter
             return LoopBackend(shared, index: index, counter: counter ?? BackendCounter())
         }
-        for backend in known.values { backend.redirectCounts(former) }
+        for backend in known.values { backend.mergeIntoCounter(former) }
     }
 
-    var removedCounts: BackendCounts { self.removedCounter.counts }
+    var removedBackendCounts: BackendCounts { self.removedBackendCounter.counts }
 
     /// Switches to a new backend list.
     ///
@@ -123,7 +123,7 @@ struct LoopBackends {
         let before = self.current
         // Each backend list records its backends' indices in the previous generation, usually the current list.
         let isNext = backendList.generation == self.listGeneration + 1
-        let known = isNext ? [:] : self.byIdentity
+        let known = isNext ? [:] : self.backendsBySharedIdentity
         self.listGeneration = backendList.generation
         for backend in before { backend.index = nil }
         self.current = backendList.backends.enumerated().map { index, shared in
@@ -134,18 +134,18 @@ struct LoopBackends {
             return backend
         }
         let removed = before.filter { $0.index == nil }
-        for backend in removed { backend.redirectCounts(self.removedCounter) }
+        for backend in removed { backend.mergeIntoCounter(self.removedBackendCounter) }
         return removed
     }
 
-    private var byIdentity: [ObjectIdentifier: LoopBackend] {
+    private var backendsBySharedIdentity: [ObjectIdentifier: LoopBackend] {
         Dictionary(self.current.map { (ObjectIdentifier($0.shared), $0) }, uniquingKeysWith: { first, _ in first })
     }
 }
 
 extension LoopBackend {
     /// Merges the counts into `counter` and uses it from now on, so that the pool's totals never decrease.
-    fileprivate func redirectCounts(_ counter: BackendCounter) {
+    fileprivate func mergeIntoCounter(_ counter: BackendCounter) {
         counter.counts.add(self.counter.counts)
         self.counter = counter
     }

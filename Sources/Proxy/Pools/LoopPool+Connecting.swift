@@ -25,8 +25,10 @@ extension LoopPool {
         var tls: TLSConnectionState?
         let host = self.requestedHost(of: exchange.requestHead)
         if let pool = self.shared.tls {
-            let (endpoint, isTunnel) = (backend.shared.endpoint, Tunnel.isRequested(by: exchange))
-            guard let handler = try? pool.handler(for: endpoint, host: host, isHTTP1: isTunnel) else { return false }
+            let (endpoint, isTunnel) = (backend.shared.endpoint, Tunnel.isUpgradeRequested(by: exchange))
+            guard let handler = try? pool.makeTLSHandler(for: endpoint, host: host, isHTTP1: isTunnel) else {
+                return false
+            }
             tls = TLSConnectionState(handler)
         }
         let upstream = UpstreamHandler(pool: self, backend: backend, tls: tls, host: host)
@@ -40,7 +42,7 @@ extension LoopPool {
     /// Tries the backend's next address, if any, after a connect error.
     func connectFailed(_ upstream: UpstreamHandler, _ failover: AddressFailover, _ error: any Error) {
         // The exchange is notified only when the last address fails.
-        switch failover.failed(error, now: self.worker.now) {
+        switch failover.recordFailure(error, now: self.worker.now) {
         case .next(let rest):
             guard let exchange = upstream.exchange else { return }
             upstream.exchange = nil
@@ -59,7 +61,7 @@ extension LoopPool {
         switch (result, upstream.exchange) {
         case (.success, let exchange?):
             exchange.upstreamConnected(upstream)
-        case (.success, nil) where upstream.proxyHeader != nil || upstream.isStream:
+        case (.success, nil) where upstream.proxyHeader != nil || upstream.isHTTP2Stream:
             // The exchange that requested this connection has already ended.
             upstream.close()
         case (.success, nil):

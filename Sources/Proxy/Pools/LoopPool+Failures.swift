@@ -26,17 +26,17 @@ extension LoopPool {
     func recordFailure(_ failure: BackendFailure, backend: LoopBackend, of request: @autoclosure () -> UInt64) {
         backend.counts.failures &+= 1
         backend.shared.requestFailed(failure)
-        if self.backendList.isCoordinated { backend.shared.load.recordFailure() }
-        guard let rules = self.backendList.failureRules, rules.counts(failure) else { return }
+        if self.backendList.usesClusterWideLoad { backend.shared.load.recordFailure() }
+        guard let rules = self.backendList.failureRules, rules.countsTowardEjection(failure) else { return }
         let streak = backend.shared.failureStreak
         let isReached =
             if case .connection = failure {
-                streak.recordFailure(threshold: rules.threshold)
+                streak.recordFailure(threshold: rules.consecutiveFailureThreshold)
             } else {
                 streak.recordFailure(
                     of: request(),
-                    window: rules.window,
-                    threshold: rules.threshold,
+                    window: rules.deduplicationWindow,
+                    threshold: rules.consecutiveFailureThreshold,
                     now: .nanoseconds(Int64(clamping: self.worker.now))
                 )
             }

@@ -23,7 +23,7 @@ final class LoopPool: @unchecked Sendable {
     private var loopBackends: LoopBackends?
     /// Whether all backends were in service in the last snapshot, so no connections or requests needed closing or
     /// failing over.
-    private var isSteady = false
+    private var areAllBackendsInService = false
     var metrics: PoolMetrics
     var retryBudget: RetryBudget
     private let waiters = PoolWaitQueue()
@@ -48,7 +48,7 @@ final class LoopPool: @unchecked Sendable {
         self.worker = worker
         self.shared = shared
         self.settings = shared.settings
-        self.hasDedicatedConnections = shared.settings.partitionsConnections
+        self.hasDedicatedConnections = shared.settings.restrictsConnectionReuse
         self.snapshot = snapshot
         // Share the counters, so that requests still running on the previous pool are counted here.
         self.loopBackends = previous.map {
@@ -65,14 +65,14 @@ final class LoopPool: @unchecked Sendable {
     var backends: [LoopBackend] { self.loopBackends?.current ?? self.makeLoopBackends().current }
 
     /// The current backends, or none if this loop has never used the pool.
-    var usedBackends: [LoopBackend] { self.loopBackends?.current ?? [] }
+    var instantiatedBackends: [LoopBackend] { self.loopBackends?.current ?? [] }
 
     @inline(never)
     private func makeLoopBackends() -> LoopBackends {
         let loopBackends = LoopBackends(self.snapshot.backendList)
         for (index, backend) in loopBackends.current.enumerated() {
-            (backend.hasFailedOver, backend.hasEndedStreams) = (
-                self.snapshot.shouldFailOver(index), self.snapshot.endsStreams[index]
+            (backend.didFailOverRequests, backend.didCloseTCPStreams) = (
+                self.snapshot.shouldFailOver(index), self.snapshot.shouldCloseTCPStreams[index]
             )
         }
         self.loopBackends = loopBackends
@@ -80,7 +80,7 @@ final class LoopPool: @unchecked Sendable {
     }
 
     /// The accumulated counters of removed backends.
-    var removedCounts: BackendCounts { self.loopBackends?.removedCounts ?? BackendCounts() }
+    var removedBackendCounts: BackendCounts { self.loopBackends?.removedBackendCounts ?? BackendCounts() }
 
     /// Installs a new snapshot and retries queued requests against it.
     func publish(_ snapshot: PoolSnapshot) {
@@ -89,23 +89,24 @@ final class LoopPool: @unchecked Sendable {
         if snapshot.backendList !== backendList {
             for backend in self.loopBackends?.apply(snapshot.backendList) ?? [] { self.finish(with: backend) }
         }
-        let wasSteady = self.isSteady
-        self.isSteady = snapshot.isSteady
-        if !wasSteady || !self.isSteady { self.evacuateBackends() }
-        self.serveQueueOrWakePeer()
+        let wasSteady = self.areAllBackendsInService
+        self.areAllBackendsInService = snapshot.areAllBackendsInService
+        if !wasSteady || !self.areAllBackendsInService { self.evacuateBackends() }
+        self.dispatchQueueOrWakeOtherLoop()
         if snapshot.isUsable.contains(true) { self.recoveryQueue?.retryOldestRequest() }
     }
 
     /// Removes idle connections, exchanges and TCP streams from backends that should no longer have them.
     private func evacuateBackends() {
-        for (index, backend) in self.usedBackends.enumerated() where !self.snapshot.keepsConnections[index] {
-            self.closeIdle(backend)
+        for (index, backend) in self.instantiatedBackends.enumerated() where !self.snapshot.keepsIdleConnections[index]
+        {
+            self.closeIdleConnections(backend)
         }
         self.failOverFromDownBackends()
-        for (index, backend) in self.usedBackends.enumerated() {
-            let isEnd = self.snapshot.endsStreams[index]
-            let isNew = isEnd && !backend.hasEndedStreams
-            backend.hasEndedStreams = isEnd
+        for (index, backend) in self.instantiatedBackends.enumerated() {
+            let isEnd = self.snapshot.shouldCloseTCPStreams[index]
+            let isNew = isEnd && !backend.didCloseTCPStreams
+            backend.didCloseTCPStreams = isEnd
             if isNew { self.worker.tcpStreams.end(at: backend.shared) }
         }
     }
@@ -114,23 +115,23 @@ final class LoopPool: @unchecked Sendable {
     ///
     /// A stream that is still connecting must check this too, since nothing would close it later.
     func shouldCloseStreams(at backend: LoopBackend) -> Bool {
-        backend.index.map { self.snapshot.endsStreams[$0] } ?? true
+        backend.index.map { self.snapshot.shouldCloseTCPStreams[$0] } ?? true
     }
 
     /// Cleans up after a removed backend.
     ///
     /// Its active requests run to completion.
     private func finish(with backend: LoopBackend) {
-        self.closeIdle(backend)
+        self.closeIdleConnections(backend)
         for listener in self.worker.listeners { listener.streamCounters.finish(with: backend.shared) }
     }
 
     /// Fails over exchanges from newly down backends, since a hung backend would hold them until they time out.
     func failOverFromDownBackends() {
-        for (index, backend) in self.usedBackends.enumerated() {
+        for (index, backend) in self.instantiatedBackends.enumerated() {
             let isLeft = self.snapshot.shouldFailOver(index)
-            let isNew = isLeft && !backend.hasFailedOver
-            backend.hasFailedOver = isLeft
+            let isNew = isLeft && !backend.didFailOverRequests
+            backend.didFailOverRequests = isLeft
             if isNew { self.worker.failOverExchanges(from: backend, of: self) }
         }
     }
@@ -138,7 +139,7 @@ final class LoopPool: @unchecked Sendable {
     /// Retires the pool after a reload, moving queued requests to its successor, if any.
     func retire(successor: LoopPool?) {
         self.isRetired = true
-        self.closeAllIdle()
+        self.closeAllIdleConnections()
         while let client = self.waiters.first ?? self.recoveryQueue?.first { client.move(to: successor) }
         // Wake queued requests. Event loops apply a reload one at a time, so requests on updated loops were not
         // notified of capacity freed in this old pool.
@@ -150,9 +151,9 @@ final class LoopPool: @unchecked Sendable {
     /// Takes the most recently used idle connection to a backend, if any.
     func takeIdleConnection(backend: LoopBackend) -> UpstreamHandler? {
         while let upstream = backend.idleConnections.popLast() {
-            self.removedFromIdle(upstream)
+            self.updateSurplusCountOnRemoval(upstream)
             if upstream.isOpen {
-                self.worker.timers.clear(upstream)
+                self.worker.timers.clearDeadline(upstream)
                 return upstream
             }
         }
@@ -162,19 +163,19 @@ final class LoopPool: @unchecked Sendable {
     /// Takes the most recently used idle connection that matches a condition.
     func takeIdle(backend: LoopBackend, where matches: (UpstreamHandler) -> Bool) -> UpstreamHandler? {
         guard let index = backend.idleConnections.lastIndex(where: matches) else { return nil }
-        return self.removedFromIdle(backend.idleConnections.remove(at: index))
+        return self.updateSurplusCountOnRemoval(backend.idleConnections.remove(at: index))
     }
 
     /// Takes the least recently used idle connection.
-    func takeOldestIdle(backend: LoopBackend) -> UpstreamHandler? {
-        backend.idleConnections.isEmpty ? nil : self.removedFromIdle(backend.idleConnections.removeFirst())
+    func takeOldestIdleConnection(backend: LoopBackend) -> UpstreamHandler? {
+        backend.idleConnections.isEmpty ? nil : self.updateSurplusCountOnRemoval(backend.idleConnections.removeFirst())
     }
 
     /// Updates the count of idle connections beyond the `keepalive` limit when a connection leaves the idle list.
     @discardableResult
-    private func removedFromIdle(_ upstream: UpstreamHandler) -> UpstreamHandler {
-        if upstream.isSurplus {
-            upstream.isSurplus = false
+    private func updateSurplusCountOnRemoval(_ upstream: UpstreamHandler) -> UpstreamHandler {
+        if upstream.exceedsKeepAliveLimit {
+            upstream.exceedsKeepAliveLimit = false
             self.worker.surplusIdleConnectionCount -= 1
         }
         return upstream
@@ -188,10 +189,12 @@ final class LoopPool: @unchecked Sendable {
     /// A pinned connection always gets the full timeout, since no other can replace it.
     func returnToPool(_ upstream: UpstreamHandler, now: UInt64) {
         upstream.exchange = nil
-        if self.settings.partitionsConnections, !upstream.isStream { self.evictOldestIdle(for: upstream) }
+        if self.settings.restrictsConnectionReuse, !upstream.isHTTP2Stream {
+            self.evictOldestIdleConnection(for: upstream)
+        }
         let backend = upstream.backend
         let isExtra = backend.idleConnections.count >= self.settings.maxIdleConnections
-        guard upstream.isOpen, !upstream.isStream, self.connectionPool(to: backend) == nil,
+        guard upstream.isOpen, !upstream.isHTTP2Stream, self.connectionPool(to: backend) == nil,
             upstream.generation == backend.generation, self.allowsKeepAlive(backend: backend),
             backend.shared.allowsKeepAlive(now: now),
             !isExtra || self.worker.canKeepSurplusConnection
@@ -201,30 +204,30 @@ final class LoopPool: @unchecked Sendable {
         }
         upstream.isReused = true
         if isExtra {
-            upstream.isSurplus = true
+            upstream.exceedsKeepAliveLimit = true
             self.worker.surplusIdleConnectionCount += 1
         }
         backend.idleConnections.append(upstream)
         let isBrief = isExtra && upstream.pinnedTo == nil
         let time =
             isBrief ? min(Self.surplusIdleTimeout, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
-        self.worker.timers.set(upstream, now: now, after: time)
+        self.worker.timers.setDeadline(upstream, now: now, after: time)
         upstream.resumeReading()
     }
 
     /// Removes an idle connection that has closed.
-    func removeIdle(_ upstream: UpstreamHandler) {
+    func removeIdleConnection(_ upstream: UpstreamHandler) {
         if let index = upstream.backend.idleConnections.lastIndex(where: { $0 === upstream }) {
-            self.removedFromIdle(upstream.backend.idleConnections.remove(at: index))
+            self.updateSurplusCountOnRemoval(upstream.backend.idleConnections.remove(at: index))
         }
     }
 
     /// Closes a backend's idle connections.
-    func closeIdle(_ backend: LoopBackend) {
+    func closeIdleConnections(_ backend: LoopBackend) {
         let connections = backend.idleConnections
         backend.idleConnections = []
-        for upstream in connections { self.removedFromIdle(upstream).close() }
-        self.mirrorSender?.closeIdle(backend)
+        for upstream in connections { self.updateSurplusCountOnRemoval(upstream).close() }
+        self.mirrorSender?.closeIdleConnections(backend)
         self.http2Pool?.drain(backend)
         // The backend may restart with different protocol support.
         backend.usesHTTP1 = false
@@ -238,19 +241,19 @@ final class LoopPool: @unchecked Sendable {
         return connectionPool
     }
 
-    func closeAllIdle() {
-        for backend in self.usedBackends { self.closeIdle(backend) }
+    func closeAllIdleConnections() {
+        for backend in self.instantiatedBackends { self.closeIdleConnections(backend) }
     }
 
     /// Prevents the reuse of all existing connections after the CA or client certificate changes.
     func invalidateConnections() {
-        for backend in self.usedBackends { self.invalidateConnections(to: backend) }
+        for backend in self.instantiatedBackends { self.invalidateConnections(to: backend) }
     }
 
     /// Prevents the reuse of existing connections to a backend, such as after an address change.
     func invalidateConnections(to backend: LoopBackend) {
         backend.invalidateConnections()
-        self.closeIdle(backend)
+        self.closeIdleConnections(backend)
     }
 
     /// Returns the number of idle HTTP/1.1 and HTTP/2 connections to a backend.
@@ -261,7 +264,7 @@ final class LoopPool: @unchecked Sendable {
     /// Whether connections to a backend may be kept idle.
     func allowsKeepAlive(backend: LoopBackend) -> Bool {
         guard let index = backend.index, self.settings.maxIdleConnections > 0 else { return false }
-        return self.snapshot.keepsConnections[index] && !self.worker.isStopped && !self.isRetired
+        return self.snapshot.keepsIdleConnections[index] && !self.worker.isStopped && !self.isRetired
     }
 
     // MARK: Requests in flight
@@ -288,7 +291,7 @@ final class LoopPool: @unchecked Sendable {
             return .full
         case .none:
             self.shared.requestSlots?.release()
-            if self.backendList.isIncomplete { self.shared.requestResolution(now: now) }
+            if self.backendList.isIncomplete { self.shared.requestDNSLookup(now: now) }
             return .none
         }
     }
@@ -298,7 +301,7 @@ final class LoopPool: @unchecked Sendable {
     /// Only ``Lease`` calls this.
     func leaseEnded(at backend: LoopBackend, began: UInt64) {
         let load = backend.shared.load
-        if self.backendList.isCoordinated {
+        if self.backendList.usesClusterWideLoad {
             let now = self.worker.now
             load.recordCompletion(nanoseconds: now > began ? now - began : 0)
         } else {
@@ -326,26 +329,26 @@ final class LoopPool: @unchecked Sendable {
     }
 
     /// Whether any event loop has a request queued for this pool.
-    var hasQueuedRequests: Bool { self.backendList.hasLimits && self.shared.queuedRequestCount > 0 }
+    var hasQueuedRequests: Bool { self.backendList.hasConnectionLimits && self.shared.queuedRequestCount > 0 }
 
     /// The pool with the same name after a reload, or nil if the pool was removed.
     var successor: LoopPool? { self.worker.pools.first { $0.settings.name == self.settings.name } }
 
     /// This pool, or the one that a reload has put in its place.
-    var latestVersion: LoopPool { self.isRetired ? self.successor ?? self : self }
+    var successorOrSelf: LoopPool { self.isRetired ? self.successor ?? self : self }
 
     /// Offers a freed slot to the queued requests of this pool or its successor.
     private func slotFreed() {
         let pool = self.isRetired ? self.successor : self
-        guard let pool, pool.backendList.hasLimits, pool.shared.hasWaitersAfterRelease() else { return }
-        pool.dispatchQueued()
+        guard let pool, pool.backendList.hasConnectionLimits, pool.shared.hasWaitersAfterRelease() else { return }
+        pool.dispatchQueuedRequests()
     }
 
     /// Lets the loop with the oldest queued request try to take a free slot.
-    func dispatchQueued() {
+    func dispatchQueuedRequests() {
         guard let loop = self.shared.loopWithOldestWaiter(preferring: self.worker.index) else { return }
         if loop == self.worker.index {
-            self.serveQueueOrWakePeer()
+            self.dispatchQueueOrWakeOtherLoop()
         } else {
             self.worker.wakeQueuedRequests(self.shared, loop: loop)
         }
@@ -354,9 +357,9 @@ final class LoopPool: @unchecked Sendable {
     /// Dispatches this loop's queued requests, and wakes another loop if backend capacity may remain.
     ///
     /// Capacity can remain because the queued requests have been canceled or have already tried the free backend.
-    func serveQueueOrWakePeer() {
-        guard self.serveQueue(), self.shared.queuedRequestCount > 0,
-            let loop = self.shared.loop(behind: self.worker.index)
+    func dispatchQueueOrWakeOtherLoop() {
+        guard self.dispatchLocalQueue(), self.shared.queuedRequestCount > 0,
+            let loop = self.shared.nextLoopWithWaiters(behind: self.worker.index)
         else {
             return
         }
@@ -366,7 +369,7 @@ final class LoopPool: @unchecked Sendable {
     /// Dispatches queued requests, oldest first, until the pool is full.
     ///
     /// Returns true if slots may remain.
-    private func serveQueue() -> Bool {
+    private func dispatchLocalQueue() -> Bool {
         // Not reentrant: if an attempt fails immediately, the running loop reuses its slot.
         guard !self.isDispatchingQueue else { return false }
         self.isDispatchingQueue = true

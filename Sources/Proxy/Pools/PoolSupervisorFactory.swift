@@ -45,7 +45,7 @@ struct PoolSupervisorFactory: Sendable {
                 publish: { publisher.publish($0, for: shared) },
                 wakeQueuedRequests: {
                     guard shared.queuedRequestCount > 0, let worker = workers.first else { return }
-                    worker.eventLoop.execute { worker.dispatchQueued(in: shared) }
+                    worker.eventLoop.execute { worker.dispatchQueuedRequests(in: shared) }
                 },
                 endStreams: { backend in
                     for worker in workers { worker.eventLoop.execute { worker.tcpStreams.end(at: backend) } }
@@ -65,7 +65,7 @@ struct PoolSupervisorFactory: Sendable {
                 }
             )
         )
-        shared.onFailures { [weak supervisor, controlLoop] backend, last in
+        shared.setFailureThresholdHandler { [weak supervisor, controlLoop] backend, last in
             controlLoop.execute { [weak supervisor] in supervisor?.failureThresholdReached(backend: backend, last) }
         }
         return supervisor

@@ -60,8 +60,8 @@ extension ListenerReport {
     /// Fills in the merged event loop counters.
     mutating func add(_ metrics: ListenerMetrics) {
         self.connections = metrics.openConnections
-        self.tunnels = metrics.openTunnels
-        self.accepted = Int(clamping: metrics.acceptedConnections)
+        self.openTunnels = metrics.openTunnels
+        self.acceptedConnections = Int(clamping: metrics.acceptedConnections)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
         self.errorsByReason = metrics.errorsByReason.keyedByName(LocalResponseReason.names)
         for (status, count) in metrics.directResponses { self.localResponses["\(status)"] = Int(clamping: count) }
@@ -70,7 +70,7 @@ extension ListenerReport {
             VersionCount("\($0.number)", requests: Int(clamping: metrics.requestsByVersion[$0.rawValue]))
         }
         self.versions = versions.isEmpty ? nil : versions
-        self.packets = metrics.packetsByOutcome.keyedByName(QUICPacketOutcome.allCases.map(\.name))
+        self.http3PacketsByOutcome = metrics.packetsByOutcome.keyedByName(QUICPacketOutcome.allCases.map(\.name))
         let failures = self.acceptFailures + self.errorsByReason.values.reduce(0, +)
         self.traffic = TrafficStats(
             requests: metrics.acceptedConnections,

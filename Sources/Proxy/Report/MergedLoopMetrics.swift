@@ -16,7 +16,7 @@ struct MergedLoopMetrics: Sendable {
     /// The counters of removed backends, by pool.
     var removedBackendCounts: [String: BackendCounts] = [:]
     var listeners: [String: ListenerMetrics] = [:]
-    var streams: [String: StreamTotals] = [:]
+    var streams: [String: TCPStreamTotals] = [:]
     var exchangeCount = 0
 
     /// Collects the counters from all event loops concurrently.
@@ -41,7 +41,7 @@ struct MergedLoopMetrics: Sendable {
         }
         for (name, metrics, streams) in part.listeners {
             self.listeners[name, default: ListenerMetrics()].merge(metrics)
-            self.streams[name, default: StreamTotals()].merge(streams)
+            self.streams[name, default: TCPStreamTotals()].merge(streams)
         }
         self.exchangeCount += part.exchangeCount
     }
@@ -86,13 +86,13 @@ private struct LoopMetricsSnapshot: Sendable {
     }
 
     let pools: [Pool]
-    let listeners: [(name: String, metrics: ListenerMetrics, streams: StreamTotals)]
+    let listeners: [(name: String, metrics: ListenerMetrics, streams: TCPStreamTotals)]
     let exchangeCount: Int
 
     init(_ worker: Worker, only selection: MetricsSelection) {
         let now = WallClock.seconds
         self.pools = selection.pools(of: worker).map { pool in
-            let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
+            let backends = pool.instantiatedBackends.compactMap { backend -> LoopBackendCounts? in
                 guard selection.backends?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
                 let (idleConnectionCount, sessions) = (
                     pool.idleCount(of: backend), backend.recentStickySessions?.count(now: now)
@@ -111,7 +111,7 @@ private struct LoopMetricsSnapshot: Sendable {
                     sessions: sessions
                 )
             }
-            let (metrics, removedBackendCounts) = (pool.metrics, pool.removedCounts)
+            let (metrics, removedBackendCounts) = (pool.metrics, pool.removedBackendCounts)
             return Pool(
                 name: pool.settings.name,
                 metrics: metrics,

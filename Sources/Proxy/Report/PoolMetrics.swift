@@ -94,7 +94,7 @@ extension PoolReport {
         }
         self.stickyOutcomes = Dictionary(uniqueKeysWithValues: sessions)
         self.mirroredRequests = Int(clamping: metrics.mirroredRequests)
-        self.mirrorsDropped = Int(clamping: metrics.mirrorsDropped)
+        self.droppedMirrorRequests = Int(clamping: metrics.mirrorsDropped)
         self.retriesRejected = Int(clamping: metrics.retriesRefused)
         self.traffic = self.traffic(durations: metrics.duration.counts)
     }
@@ -106,7 +106,7 @@ extension PoolReport {
         let inFlight = self.backends.reduce(0) { $0 + $1.inFlight.local }
         let completed = durations.reduce(0, &+)
         guard completed > 0 else {
-            let all = self.backends.map(\.counts) + [self.removedCounts]
+            let all = self.backends.map(\.counts) + [self.removedBackendCounts]
             let (requests, failures) = all.reduce((0, 0)) { ($0.0 + $1.requests, $0.1 + $1.failures) }
             return TrafficStats(requests: UInt64(requests), failures: UInt64(failures), inFlight: inFlight)
         }

@@ -32,7 +32,7 @@ extension ProxyServer {
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
             self.backendList = supervisor.backendList
             self.backends = withBackends ? supervisor.backends : []
-            self.removedCheckCounts = supervisor.removedCheckCounts
+            self.removedCheckCounts = supervisor.removedBackendCheckCounts
             self.remoteInFlight = self.backends.indices.map(supervisor.remoteInFlightCount)
             let now = supervisor.now()
             self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor($0, now: now) }
@@ -75,7 +75,9 @@ extension ProxyServer {
             guard let tls = secured.first(where: { $0.name == listener.name })?.tls else { return listener }
             report.certificates += tls.identities.map { CertificateInUse($0, of: "listener \(listener.name)") }
             if !tls.identities.isEmpty {
-                listener.handshakes = Int(clamping: counts.listeners[listener.name]?.completedHandshakes ?? 0)
+                listener.completedTLSHandshakes = Int(
+                    clamping: counts.listeners[listener.name]?.completedHandshakes ?? 0
+                )
             }
             listener.crlExpiries = tls.crlExpiries
             return listener
@@ -85,7 +87,7 @@ extension ProxyServer {
             return pool.tls?.identity.map { CertificateInUse($0, of: "pool \(pool.settings.name)") }
         }
         report.inFlight = counts.exchangeCount
-        report.addLocalTraffic()
+        report.addLocalResponsesToTraffic()
         let (losses, spans) = (self.accessLogLosses.current, self.spanExporter.counts)
         report.accessLogDroppedBytes = Int(clamping: losses.bytes)
         report.accessLogFailures = Int(clamping: losses.failures)
@@ -150,7 +152,9 @@ extension ProxyServer {
 
     /// The number of health-checked backends with no local result yet, regardless of other members' reports.
     package var uncheckedBackendCount: Int {
-        self.state.withLockedValue { $0.readinessPools() }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
+        self.state.withLockedValue { $0.poolsAffectingReadiness() }.reduce(0) {
+            $0 + $1.uncheckedBackendCount.withLockedValue { $0 }
+        }
     }
 
     /// Whether every pool has a usable backend or has finished its first health checks.
@@ -160,7 +164,7 @@ extension ProxyServer {
 
     /// Names of pools marked `critical` that have no usable backend.
     package var criticalPoolsDown: [String] {
-        self.state.withLockedValue { $0.readinessPools() }
+        self.state.withLockedValue { $0.poolsAffectingReadiness() }
             .filter { $0.settings.isCritical && !$0.isServing.withLockedValue { $0 } }
             .map(\.settings.name)
     }
@@ -172,9 +176,9 @@ extension ProxyServer {
         pool.name = shared.settings.name
         pool.algorithm = shared.settings.algorithm.rawValue
         pool.origin = shared.pool.origin
-        pool.tls = shared.tls.map { $0.configured.verifies ? "verified" : "unverified" }
+        pool.tlsVerification = shared.tls.map { $0.configured.verifies ? "verified" : "unverified" }
         pool.backends = Self.backendReports(counts, supervision) { _ in true }
-        pool.removedCounts = .init(
+        pool.removedBackendCounts = .init(
             counts.removedBackendCounts[pool.name] ?? BackendCounts(),
             supervision.removedCheckCounts
         )
@@ -198,7 +202,7 @@ extension ProxyServer {
             let known = supervision.backends[index]
             backend.counts = .init(sum?.counts ?? BackendCounts(), known.checkCounts)
             backend.idleConnections = sum?.idleConnectionCount ?? 0
-            let checkedAt = UInt64(clamping: known.passedCheckAt?.nanoseconds ?? 0)
+            let checkedAt = UInt64(clamping: known.lastPassedCheckAt?.nanoseconds ?? 0)
             let last = max(sum?.counts.lastSuccess ?? 0, checkedAt)
             if last > 0 { backend.lastSuccess = Int((origin &+ last) / 1_000_000_000) }
             backend.traffic = TrafficStats(
@@ -214,9 +218,9 @@ extension ProxyServer {
             backend.state = BackendReport.State(rawValue: known.state.reportedName) ?? .down
             backend.inFlight.cluster += supervision.remoteInFlight[index]
             backend.slowStartPercent = Int(supervision.slowStartFactors[index] * 100)
-            backend.keepsSessions = known.keepsSessions
-            if known.keepsSessions { backend.sessions = sum?.sessions }
-            backend.sessionsEnd = known.sessionsEnd.map { Int(clamping: $0 / 1_000) }
+            backend.keepsSessions = known.keepsStickySessions
+            if known.keepsStickySessions { backend.sessions = sum?.sessions }
+            backend.sessionsClosedAt = known.sessionsClosedAt.map { Int(clamping: $0 / 1_000) }
             backend.down = known.downCauses.primaryCause.map { cause in
                 .init(reason: cause.message, seconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
             }
@@ -236,7 +240,7 @@ extension ProxyServer {
 
 extension NodeReport {
     /// Adds locally generated responses to the total traffic.
-    fileprivate mutating func addLocalTraffic() {
+    fileprivate mutating func addLocalResponsesToTraffic() {
         let own = self.listeners.reduce(0) { sum, listener in
             sum + listener.localResponses.values.reduce(0, +) + listener.errorsByReason.values.reduce(0, +)
         }
@@ -278,7 +282,7 @@ extension BackendReport.ActiveOverride {
     /// Returns nil if the override was cleared.
     fileprivate init?(_ decision: Gossip.BackendOverride, now: UInt64, value: (UInt32) -> Value) {
         guard let number = decision.value else { return nil }
-        let seconds = decision.timeLeft(wall: now).map { Double($0) / 1_000 }
+        let seconds = decision.remainingMilliseconds(wall: now).map { Double($0) / 1_000 }
         self.init(value: value(number), origin: decision.origin, expiresSeconds: seconds)
     }
 }

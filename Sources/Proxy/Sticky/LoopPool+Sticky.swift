@@ -16,7 +16,7 @@ extension LoopPool {
     /// Picks a substitute for an unavailable sticky backend, with the same result on every node.
     func acquire(substituteKey key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard self.acquireConnectionSlot() else { return .full }
-        let nameHashes = self.backendList.sticky?.nameHashes ?? []
+        let nameHashes = self.backendList.stickyTable?.backendNameHashes ?? []
         return self.lease(
             self.currentSnapshot.table.acquire(key: key, nameHashes: nameHashes, tried: tried.indices),
             now: now
@@ -27,7 +27,7 @@ extension LoopPool {
         let snapshot = self.currentSnapshot
         if tried.contains(backend) { return .failed }
         guard let index = backend.index else { return .removed }
-        if snapshot.isUsable[index] || snapshot.keepsConnections[index] { return .full }
+        if snapshot.isUsable[index] || snapshot.keepsIdleConnections[index] { return .full }
         return snapshot.isDrained[index] ? .drained : .down
     }
 }

@@ -29,7 +29,7 @@ extension TCPProxyStream {
     private func assignPool(_ pool: LoopPool, now: UInt64) {
         self.pool = pool
         // TCP streams always hash the client's address, regardless of the pool's `hash_key`.
-        let isHashed = if case .none = pool.settings.hashKey { false } else { true }
+        let isHashed = if case .none = pool.settings.hashKeySource { false } else { true }
         self.hashKey = isHashed ? HashKeySource.clientKey(self.clientInfo.address) : 0
         self.dispatch(pool, now: now)
     }
@@ -61,7 +61,7 @@ extension TCPProxyStream {
             return
         }
         // A slot may have become free between the pick and entering the queue, and nothing else would wake this stream.
-        pool.dispatchQueued()
+        pool.dispatchQueuedRequests()
     }
 
     func retryPick() -> Bool {
@@ -99,7 +99,7 @@ extension TCPProxyStream {
         let backend = lease.backend
         self.backend = backend
         self.lease = consume lease
-        self.stateMachine.connecting()
+        self.stateMachine.connectStarted()
         guard let failover = AddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
@@ -129,9 +129,9 @@ extension TCPProxyStream {
             return TCPStreamSide(.backend, of: self, on: connection, tls: nil)
         }
         guard let endpoint = self.backend?.shared.endpoint,
-            let handler = try? secured.handler(
+            let handler = try? secured.makeTLSHandler(
                 for: endpoint,
-                host: self.clientHello?.serverName.flatMap { BackendSNI.ofHost($0) },
+                host: self.clientHello?.serverName.flatMap { BackendSNI.fromHost($0) },
                 isStream: true
             )
         else { return nil }
@@ -147,7 +147,7 @@ extension TCPProxyStream {
     /// - Returns: The final error, or nil if another address is being tried.
     func tryNextAddress(after error: any Error, now: UInt64) -> (any Error)? {
         guard let failover = self.addressFailover.take(), let pool = self.pool else { return error }
-        switch failover.failed(error) {
+        switch failover.recordFailure(error) {
         case .next(let rest):
             self.connect(rest, of: pool, now: now)
             return nil
@@ -159,7 +159,7 @@ extension TCPProxyStream {
     /// The PROXY header for the backend; nil in pools that send none.
     private func outboundProxyHeader(for pool: LoopPool) -> ByteBuffer? {
         pool.settings.sendProxy.map {
-            ByteBuffer(bytes: ProxyProtocolHeader(endpoints: self.clientAddresses).bytes($0))
+            ByteBuffer(bytes: ProxyProtocolHeader(endpoints: self.clientAddresses).serialized($0))
         }
     }
 
@@ -199,8 +199,8 @@ extension TCPProxyStream {
             upstream.connection.enqueue(held)
         }
         if backend.sendsDataFirst == false, upstream.tls == nil, !upstream.connection.needsFlush {
-            upstream.connection.holdHandshake(true)
-            self.setDeadline(.firstBytes, now: now, after: Self.firstBytesTimeout)
+            upstream.connection.setHandshakeACKDelayed(true)
+            self.setDeadline(.firstBytes, now: now, after: Self.delayedACKTimeout)
         } else {
             self.startIdleTimer(now: now)
         }
@@ -212,16 +212,16 @@ extension TCPProxyStream {
     /// Nanoseconds for which the final ACK of the backend's TCP handshake waits for the client's first bytes.
     ///
     /// Sending both in one packet wakes the backend once instead of twice. The timer wheel may add up to 20 ms.
-    private static let firstBytesTimeout: UInt64 = 10_000_000
+    private static let delayedACKTimeout: UInt64 = 10_000_000
 
     /// Sends the delayed ACK, unless the client's bytes have already carried it.
-    func stopAwaitingFirstBytes(now: UInt64) {
-        self.upstream?.connection.holdHandshake(false)
+    func sendDelayedACK(now: UInt64) {
+        self.upstream?.connection.setHandshakeACKDelayed(false)
         self.startIdleTimer(now: now)
     }
 
     /// Gives the TLS handshake the rest of the connect timeout once TCP has connected.
-    func backendAccepted(now: UInt64) {
+    func backendTCPConnected(now: UInt64) {
         guard let failover = self.addressFailover.take() else { return }
         self.setDeadline(.connecting, now: now, after: failover.deadline > now ? failover.deadline - now : 1)
     }
@@ -249,7 +249,7 @@ extension TCPProxyStream {
         guard let pool = self.pool, let failed = self.backend else { return }
         self.releaseLease()
         if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }
-        guard self.stateMachine.mayTryAgain, self.triedBackends.insert(failed) else {
+        guard self.stateMachine.canTryAnotherBackend, self.triedBackends.insert(failed) else {
             self.end(reason)
             return
         }

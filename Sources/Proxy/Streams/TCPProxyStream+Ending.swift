@@ -16,7 +16,7 @@ extension TCPProxyStream {
     // MARK: Idle timeout
 
     func startIdleTimer(now: UInt64) {
-        self.idleCheckCount = 0
+        self.consecutiveIdleChecks = 0
         self.setDeadline(
             .idleCheck,
             now: now,
@@ -26,9 +26,9 @@ extension TCPProxyStream {
 
     /// Checks whether any bytes were forwarded since the last check.
     func checkIdle(now: UInt64) {
-        if self.hasDrainProgress() { self.idleCheckCount = 0 }
-        self.idleCheckCount += 1
-        if self.idleCheckCount > Self.checksPerIdleTimeout {
+        if self.hasDrainProgress() { self.consecutiveIdleChecks = 0 }
+        self.consecutiveIdleChecks += 1
+        if self.consecutiveIdleChecks > Self.checksPerIdleTimeout {
             self.end(.idleTimeout)
         } else {
             self.setDeadline(
@@ -46,8 +46,8 @@ extension TCPProxyStream {
     private func hasDrainProgress() -> Bool {
         let left =
             (self.client?.connection.unacknowledgedBytes ?? 0) + (self.upstream?.connection.unacknowledgedBytes ?? 0)
-        defer { self.unsentBytes = left }
-        return left != self.unsentBytes
+        defer { self.unsentBytesAtLastCheck = left }
+        return left != self.unsentBytesAtLastCheck
     }
 
     /// Resets the remaining side when the linger time expires, unless it is still reading queued data.
@@ -65,7 +65,9 @@ extension TCPProxyStream {
     /// Handles a half-close.
     func inputEnded(_ side: TCPStreamSide) {
         // The ClientHello can no longer be completed.
-        if self.stateMachine.phase == .readingPreamble, self.pendingSteps.first == .hello { self.skipHello() }
+        if self.stateMachine.phase == .readingPreamble, self.pendingPreambleSteps.first == .hello {
+            self.continueWithoutClientHello()
+        }
         // Input that ends during the PROXY header or the TLS handshake leaves that step incomplete, so end the stream.
         guard self.stateMachine.phase != .readingPreamble else {
             self.end(.clientGone)
@@ -175,7 +177,7 @@ extension TCPProxyStream {
         if self.isWaiting { self.pool?.dequeue(self) }
         self.releaseLease()
         if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
-        self.helloHandler = nil
+        self.clientHelloHandler = nil
         self.worker.tcpStreams.remove(self)
         self.worker.clientCapacity.connectionCounter.release()
         self.clientSlot?.release()

@@ -18,9 +18,9 @@ extension TCPProxyStream {
         let proxySources = dispatcher.listener.settings.acceptProxy
         stream.attachClient(connection, tls: nil)
         if !proxySources.isEmpty, proxySources.contains(stream.clientInfo.address) {
-            stream.pendingSteps.append(.proxyHeader)
+            stream.pendingPreambleSteps.append(.proxyHeader)
         }
-        if router.inspectsClientHello { stream.pendingSteps.append(.hello) }
+        if router.inspectsClientHello { stream.pendingPreambleSteps.append(.hello) }
     }
 
     /// Adds the handlers that terminate a client's TLS, on its event loop and before the channel is active.
@@ -35,14 +35,14 @@ extension TCPProxyStream {
     ) throws {
         let pipeline = channel.pipeline.syncOperations
         let stream = TCPProxyStream(worker: dispatcher.worker, listener: dispatcher.listener)
-        if expectsProxyHeader { stream.pendingSteps.append(.proxyHeader) }
+        if expectsProxyHeader { stream.pendingPreambleSteps.append(.proxyHeader) }
         if router.inspectsClientHello {
             let handler = ClientHelloHandler()
             try pipeline.addHandler(handler)
-            stream.helloHandler = handler
-            stream.pendingSteps.append(.hello)
+            stream.clientHelloHandler = handler
+            stream.pendingPreambleSteps.append(.hello)
         }
-        stream.pendingSteps.append(.handshake)
+        stream.pendingPreambleSteps.append(.handshake)
         let secured = try tls.begin(in: pipeline)
         stream.clientTLS = secured
         let connection = try Connection.attach(pipeline, tls: secured, on: dispatcher.worker.socketLoop)
@@ -64,10 +64,10 @@ extension TCPProxyStream {
         let now = self.worker.now
         switch side.side {
         case .client:
-            if self.pendingSteps.first == .proxyHeader || self.admitClient(now: now) {
+            if self.pendingPreambleSteps.first == .proxyHeader || self.admitClient(now: now) {
                 self.awaitNextPreambleStep(now: now)
             }
-        case .backend: if side.tls == nil { self.connected(side, now: now) } else { self.backendAccepted(now: now) }
+        case .backend: if side.tls == nil { self.connected(side, now: now) } else { self.backendTCPConnected(now: now) }
         }
     }
 
@@ -82,7 +82,8 @@ extension TCPProxyStream {
         } else {
             self.pendingInput?.writeImmutableBuffer(bytes)
         }
-        while self.stateMachine.phase == .readingPreamble, let step = self.pendingSteps.first, self.parse(step) {}
+        while self.stateMachine.phase == .readingPreamble, let step = self.pendingPreambleSteps.first, self.parse(step)
+        {}
         if self.pendingInput?.readableBytes == 0 { self.pendingInput = nil }
     }
 
@@ -105,7 +106,7 @@ extension TCPProxyStream {
                 self.proxyHeaderReceived(header)
             }
         case .hello:
-            let outcome = pending.withUnsafeReadableBytes { self.helloReader.read($0) }
+            let outcome = pending.withUnsafeReadableBytes { self.clientHelloReader.read($0) }
             guard outcome != .incomplete else { return false }
             self.received(outcome)
         case .handshake:
@@ -125,9 +126,9 @@ extension TCPProxyStream {
 
     /// Waits for the next preamble step, or connects right away if none is left, since the backend may speak first.
     private func awaitNextPreambleStep(now: UInt64) {
-        switch self.pendingSteps.first {
-        case .hello where !self.needsHello:
-            self.skipHello()
+        switch self.pendingPreambleSteps.first {
+        case .hello where !self.needsClientHello:
+            self.continueWithoutClientHello()
         case .proxyHeader, .hello:
             self.setDeadline(.preamble, now: now, after: self.listener.settings.headTimeout)
         case .handshake:
@@ -141,15 +142,15 @@ extension TCPProxyStream {
     }
 
     /// Whether routing needs a ClientHello because no PROXY header has supplied both SNI and ALPN.
-    private var needsHello: Bool {
-        self.listener.settings.streamRouter?.needsHello(of: self.clientInfo.address) == true
+    private var needsClientHello: Bool {
+        self.listener.settings.streamRouter?.needsClientHello(of: self.clientInfo.address) == true
             && (self.proxyHeader?.authority == nil || self.proxyHeader?.applicationProtocol == nil)
     }
 
     /// Advances past a preamble step, ignoring duplicate or late ones.
     private func completePreambleStep(_ step: PreambleStep) {
-        guard self.stateMachine.phase == .readingPreamble, self.pendingSteps.first == step else { return }
-        self.pendingSteps.removeFirst()
+        guard self.stateMachine.phase == .readingPreamble, self.pendingPreambleSteps.first == step else { return }
+        self.pendingPreambleSteps.removeFirst()
         let now = self.worker.now
         if step != .proxyHeader || self.admitClient(now: now) { self.awaitNextPreambleStep(now: now) }
     }
@@ -166,11 +167,14 @@ extension TCPProxyStream {
 
     /// Handles the result of looking for a ClientHello.
     func received(_ outcome: ClientHelloReader.Outcome) {
-        self.helloHandler = nil
+        self.clientHelloHandler = nil
         if case .complete(let hello) = outcome { self.clientHello = hello }
         // A load balancer that terminates TLS forwards no ClientHello, but its PROXY header may carry SNI and ALPN.
         if self.clientHello == nil, let header = self.proxyHeader, let name = header.authority {
-            self.clientHello = ClientHello(serverName: name, protocols: [header.applicationProtocol].compactMap(\.self))
+            self.clientHello = ClientHello(
+                serverName: name,
+                alpnProtocols: [header.applicationProtocol].compactMap(\.self)
+            )
         }
         self.completePreambleStep(.hello)
     }
@@ -201,16 +205,16 @@ extension TCPProxyStream {
     }
 
     /// Continues without a ClientHello.
-    func skipHello() {
-        if let handler = self.helloHandler { handler.stopWaiting() } else { self.received(.absent) }
+    func continueWithoutClientHello() {
+        if let handler = self.clientHelloHandler { handler.stopWaiting() } else { self.received(.absent) }
     }
 
     /// Handles a preamble timeout.
     ///
     /// A missing ClientHello is not an error, since the backend may speak first.
     func preambleTimedOut(now: UInt64) {
-        switch self.pendingSteps.first {
-        case .hello: self.skipHello()
+        switch self.pendingPreambleSteps.first {
+        case .hello: self.continueWithoutClientHello()
         case .handshake: self.failHandshake(.timeout)
         case .proxyHeader, nil: self.end(.headTimeout)
         }

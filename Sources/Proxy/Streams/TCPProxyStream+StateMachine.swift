@@ -50,35 +50,35 @@ struct TCPStreamStateMachine {
 
     private(set) var phase = Phase.readingPreamble
     /// Whether any byte, or an end of input, was forwarded from one side to the other.
-    private(set) var hasForwarded = false
-    private var hasClientEnded = false
-    private var hasBackendEnded = false
+    private(set) var hasForwardedData = false
+    private var hasClientInputEnded = false
+    private var hasBackendInputEnded = false
     private var attemptCount = 0
 
     /// Whether another backend may be tried.
-    var mayTryAgain: Bool { self.attemptCount < Self.maxAttempts }
+    var canTryAnotherBackend: Bool { self.attemptCount < Self.maxAttempts }
 
     mutating func preambleCompleted() {
         self.phase = .pickingBackend
     }
 
     /// A connection to a backend is being opened.
-    mutating func connecting() {
+    mutating func connectStarted() {
         self.phase = .connecting
-        self.hasBackendEnded = false
+        self.hasBackendInputEnded = false
         self.attemptCount += 1
     }
 
     /// Opens the stream, propagating an earlier half-close by the client.
     mutating func connected() -> Action {
         self.phase = .open
-        guard self.hasClientEnded else { return .none }
-        self.hasForwarded = true
+        guard self.hasClientInputEnded else { return .none }
+        self.hasForwardedData = true
         return .finish(.backend)
     }
 
     mutating func bytesForwarded() {
-        self.hasForwarded = true
+        self.hasForwardedData = true
     }
 
     /// Handles a half-close.
@@ -93,7 +93,7 @@ struct TCPStreamStateMachine {
         self.markInputEnded(of: side)
         // If the backend is not connected yet, the half-close is propagated later.
         guard self.phase == .open else { return .none }
-        self.hasForwarded = true
+        self.hasForwardedData = true
         return .finish(side.other)
     }
 
@@ -140,11 +140,13 @@ struct TCPStreamStateMachine {
         self.phase = .finished
     }
 
-    private func canReplaceBackend(_ isEarly: Bool) -> Bool { isEarly && !self.hasForwarded && self.phase == .open }
+    private func canReplaceBackend(_ isEarly: Bool) -> Bool { isEarly && !self.hasForwardedData && self.phase == .open }
 
-    private func hasEnded(_ side: Side) -> Bool { side == .client ? self.hasClientEnded : self.hasBackendEnded }
+    private func hasEnded(_ side: Side) -> Bool {
+        side == .client ? self.hasClientInputEnded : self.hasBackendInputEnded
+    }
 
     private mutating func markInputEnded(of side: Side) {
-        if side == .client { self.hasClientEnded = true } else { self.hasBackendEnded = true }
+        if side == .client { self.hasClientInputEnded = true } else { self.hasBackendInputEnded = true }
     }
 }

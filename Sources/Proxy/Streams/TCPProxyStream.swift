@@ -39,11 +39,11 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     // Client state.
     /// The client connection, or nil before it is attached and after it closes.
     var client: TCPStreamSide?
-    var pendingSteps: [PreambleStep] = []
+    var pendingPreambleSteps: [PreambleStep] = []
     /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
-    var helloHandler: ClientHelloHandler?
+    var clientHelloHandler: ClientHelloHandler?
     /// Reads the ClientHello where TLS is passed through.
-    var helloReader = ClientHelloReader()
+    var clientHelloReader = ClientHelloReader()
     var clientTLS: ClientTLS?
     var clientHello: ClientHello?
     var clientInfo = RequestClient()
@@ -70,9 +70,9 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// Whether the stream counts as in flight, which starts with backend selection.
     var isInFlight = false
     /// The number of consecutive idle checks without traffic.
-    var idleCheckCount = 0
+    var consecutiveIdleChecks = 0
     /// The bytes still queued for both sides at the last check.
-    var unsentBytes = 0
+    var unsentBytesAtLastCheck = 0
 
     // Intrusive list links for the worker's stream list and the pool's wait queue.
     var nextStream: TCPProxyStream?
@@ -91,7 +91,7 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
 
     /// Counts forwarded bytes and resets the idle timeout.
     func bytesForwarded(_ count: Int, from side: TCPStreamStateMachine.Side) {
-        self.idleCheckCount = 0
+        self.consecutiveIdleChecks = 0
         self.stateMachine.bytesForwarded()
         switch side {
         case .client:
@@ -125,7 +125,7 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// Sets the stream's timeout, replacing any previous one.
     func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
         self.deadlinePurpose = deadlinePurpose
-        self.worker.timers.set(self, now: now, after: nanoseconds)
+        self.worker.timers.setDeadline(self, now: now, after: nanoseconds)
     }
 
     override func deadlineReached(now: UInt64) {
@@ -133,7 +133,7 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
         case .preamble: self.preambleTimedOut(now: now)
         case .queue: self.end(.queueTimeout)
         case .connecting: self.connectTimedOut(now: now)
-        case .firstBytes: self.stopAwaitingFirstBytes(now: now)
+        case .firstBytes: self.sendDelayedACK(now: now)
         case .idleCheck: self.checkIdle(now: now)
         case .lingering: self.endLingering(now: now)
         }

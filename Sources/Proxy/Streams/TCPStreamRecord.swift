@@ -19,7 +19,7 @@ struct TCPStreamRecord {
     /// Why the stream ended prematurely, or nil after a clean close.
     var reason: LocalResponseReason?
     /// The traffic counter for the stream's listener and backend, or nil while it has no backend.
-    var counter: StreamCounter?
+    var counter: TCPBackendCounter?
     /// Whether the stream has been recorded in metrics and the log.
     var isRecorded = false
 

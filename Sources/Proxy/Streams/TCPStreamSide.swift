@@ -89,7 +89,7 @@ final class TCPStreamSide: ConnectionDelegate {
 
     func becameWritable() { self.otherSide?.readMore() }
 
-    func outputBroke() {
+    func outputFailed() {
         // Stay open while forwarding, so that data already sent by this peer still reaches the opposite connection.
         if self.otherSide == nil { self.connection.close() }
     }

@@ -23,7 +23,7 @@ extension ListenerTLS {
     /// Appends a connection's TLS handlers to the pipeline.
     func begin(in pipeline: ChannelPipeline.SynchronousOperations) throws -> ClientTLS {
         let snapshot = self.snapshot
-        let tls = ClientTLS(snapshot.handler(snapshot.context))
+        let tls = ClientTLS(snapshot.makeTLSHandler(snapshot.context))
         let inspectsHello =
             snapshot.selector != nil || !self.configured.protocols.isEmpty || self.configured.rejectsUnknownNames
         if inspectsHello || self.issued.awaitsALPNChallenge {
@@ -47,7 +47,7 @@ extension ListenerTLS {
         _ snapshot: Snapshot,
         _ context: ChannelHandlerContext
     ) -> Bool {
-        if hello.protocols == [IssuedCertificates.challengeProtocol], let name = hello.serverName,
+        if hello.alpnProtocols == [IssuedCertificates.challengeProtocol], let name = hello.serverName,
             let challengeContext = self.issued.challengeContext(of: name)
         {
             do {
@@ -57,13 +57,13 @@ extension ListenerTLS {
                 return true
             } catch { return false }
         }
-        if snapshot.rejects(hello.serverName) {
+        if snapshot.rejectsServerName(hello.serverName) {
             context.writeAndFlush(NIOAny(Self.alert(Self.unrecognizedName)), promise: nil)
             tls.owner?.failHandshake(.unknownName)
             return false
         }
         let protocols = self.configured.protocols
-        if !protocols.isEmpty, !hello.protocols.isEmpty, !hello.protocols.contains(where: protocols.contains) {
+        if !protocols.isEmpty, !hello.alpnProtocols.isEmpty, !hello.alpnProtocols.contains(where: protocols.contains) {
             context.writeAndFlush(NIOAny(Self.alert(Self.noApplicationProtocol)), promise: nil)
             tls.owner?.failHandshake(.applicationProtocol)
             return false
@@ -73,7 +73,9 @@ extension ListenerTLS {
         // Without SNI, the client could not have selected another certificate.
         if hello.serverName != nil { tls.serverCertificate = PresentedCertificate(choice, index: index) }
         if let other = snapshot.alternateContexts[index], index != choice.certificateIndex(forName: hello.serverName) {
-            do { try tls.replaceHandler(to: snapshot.handler(other), in: context.channel) } catch { return false }
+            do { try tls.replaceHandler(to: snapshot.makeTLSHandler(other), in: context.channel) } catch {
+                return false
+            }
         }
         return true
     }

@@ -34,7 +34,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         // Discard further input: closing with unread data would reset the connection and lose the response.
         guard !self.hasResponded else { return }
         var bytes = self.unwrapInboundIn(data)
-        if self.head == nil, !Self.isPlain(bytes) {
+        if self.head == nil, !Self.isPlainHTTPRequest(bytes) {
             context.fireChannelRead(data)
             context.pipeline.syncOperations.removeHandler(self, promise: nil)
             return
@@ -60,7 +60,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
     }
 
     /// Whether the input starts with an HTTP/1 method rather than a TLS record or the HTTP/2 preface.
-    private static func isPlain(_ bytes: ByteBuffer) -> Bool {
+    private static func isPlainHTTPRequest(_ bytes: ByteBuffer) -> Bool {
         let view = bytes.readableBytesView
         guard let first = view.first, (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(first) else { return false }
         return !view.starts(with: "PRI ".utf8)

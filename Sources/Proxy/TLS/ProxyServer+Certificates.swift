@@ -40,9 +40,9 @@ extension ProxyServer {
             defer { Self.logExpiries(of: looked.map(\.files), expiries, logger) }
             return looked.compactMap { label, name, files in
                 let before = (files as? BackendTLS)?.context
-                let change = files.refresh()
+                let change = files.reloadIfChanged()
                 Self.logChange(change, label, name, logger)
-                for reason in (files as? ListenerTLS)?.unloggedRejections(at: Int(time(nil))) ?? [] {
+                for reason in (files as? ListenerTLS)?.crlProblemsToLog(at: Int(time(nil))) ?? [] {
                     let metadata: Logger.Metadata = [label: "\(name)", "reason": "\(reason)"]
                     logger.warning("rejecting client certificates: no valid CRL", metadata: metadata)
                 }
@@ -70,7 +70,7 @@ extension ProxyServer {
     ) {
         let now = Int(time(nil))
         // Deduplicate the warnings, since listeners and pools may share certificate files.
-        let notices = Set(files.flatMap { $0.expiryNotices(at: now) }).sorted()
+        let notices = Set(files.flatMap { $0.expiryWarnings(at: now) }).sorted()
         for notice in logged.withLockedValue({ $0.reasonsToLog(notices, at: now) }) {
             logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])
         }

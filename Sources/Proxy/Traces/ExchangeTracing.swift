@@ -37,7 +37,7 @@ enum ExchangeTracing {
     private static func parentContext(of request: RequestView) -> TraceContext? {
         let parser = request.parser
         var found: HeaderField?
-        for index in 0..<parser.headerCount where parser.header(index).known == .traceParent {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .traceParent {
             guard found == nil else { return nil }
             found = parser.header(index)
         }
@@ -49,7 +49,7 @@ enum ExchangeTracing {
         let parser = request.parser
         var state = TraceState()
         var first: UnsafeRawBufferPointer?
-        for index in 0..<parser.headerCount where parser.header(index).known == .traceState {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .traceState {
             let value = parser.header(index).value.slice(of: request.bytes)
             state.add(value)
             first = first ?? value

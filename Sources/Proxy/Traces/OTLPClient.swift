@@ -38,7 +38,7 @@ struct OTLPClient: Sendable {
             method: "POST",
             self.address,
             headers: self.headers,
-            body: self.encoder.message(with: spans),
+            body: self.encoder.encodeRequest(with: spans),
             timeout: time,
             maxSize: Self.maxResponseSize
         )

@@ -9,7 +9,7 @@ final class SpanExporter: Sendable {
         var queue = SpanQueue(limit: 0)
         var collector: OTLPClient?
         /// Whether tracing was disabled, so that failed exports are dropped rather than retried.
-        var isRetired = false
+        var isTracingDisabled = false
         var isSending = false
         /// The error of the last export, if it failed.
         var lastError: String?
@@ -41,7 +41,7 @@ final class SpanExporter: Sendable {
     /// If it is nil, queued spans still go to the previous one.
     func setCollector(_ collector: OTLPClient?) {
         self.state.withLockedValue { state in
-            state.isRetired = collector == nil
+            state.isTracingDisabled = collector == nil
             guard let collector else { return }
             state.collector = collector
             state.queue.limit = collector.settings.queueSize
@@ -59,7 +59,7 @@ final class SpanExporter: Sendable {
         }
         guard isFree else { return }
         Task {
-            while await self.sendNext(now: self.elapsedSeconds, within: OTLPClient.exportTimeout) {}
+            while await self.sendNextExportRequest(now: self.elapsedSeconds, within: OTLPClient.exportTimeout) {}
             self.state.withLockedValue { $0.isSending = false }
             self.logStatus()
         }
@@ -68,7 +68,7 @@ final class SpanExporter: Sendable {
     /// Exports the remaining spans within the shutdown timeout, and drops the rest.
     func finish() async {
         let end = ContinuousClock.now + Self.shutdownTimeout
-        while .now < end, await self.sendNext(now: .infinity, within: end - .now) {}
+        while .now < end, await self.sendNextExportRequest(now: .infinity, within: end - .now) {}
         self.state.withLockedValue { $0.queue.dropAll() }
         self.logStatus(isShuttingDown: true)
     }
@@ -78,9 +78,9 @@ final class SpanExporter: Sendable {
     /// Sends one request.
     ///
     /// Returns false if nothing is due or the export must be retried.
-    private func sendNext(now: Double, within time: Duration) async -> Bool {
+    private func sendNextExportRequest(now: Double, within time: Duration) async -> Bool {
         let next = self.state.withLockedValue { state in
-            state.collector.map { ($0, state.queue.take(now: now)) }
+            state.collector.map { ($0, state.queue.takeBatchesForExport(now: now)) }
         }
         guard let (collector, message) = next, !message.isEmpty else { return false }
         let (outcome, trouble) = await collector.send(message, within: time)
@@ -88,7 +88,7 @@ final class SpanExporter: Sendable {
             state.queue.complete(message, outcome, now: self.elapsedSeconds)
             state.lastError = trouble
             guard case .retryable = outcome else { return true }
-            if state.isRetired { state.queue.dropAll() }
+            if state.isTracingDisabled { state.queue.dropAll() }
             return false
         }
     }

@@ -18,7 +18,7 @@ extension UpstreamHandler {
     /// Connects to one backend address, then calls the pool's `connectEnded` or `connectFailed`.
     func connect(_ failover: AddressFailover, now: UInt64) {
         self.connectAttempt = ConnectAttempt(failover: failover, startedAt: now)
-        self.pool.worker.timers.set(self, now: now, after: failover.timeout)
+        self.pool.worker.timers.setDeadline(self, now: now, after: failover.timeout)
         // Without TLS the PROXY header goes out together with the first request.
         let header = self.tls == nil ? nil : self.proxyHeader?.takeHeader()
         let worker = self.pool.worker
@@ -37,7 +37,7 @@ extension UpstreamHandler {
         }
         self.connectAttempt?.isTCPConnected = true
         let now = self.pool.worker.now
-        self.pool.worker.timers.set(
+        self.pool.worker.timers.setDeadline(
             self,
             now: now,
             after: opening.failover.deadline > now ? opening.failover.deadline - now : 1
@@ -51,7 +51,7 @@ extension UpstreamHandler {
         guard self.connectAttempt != nil else { return }
         if agreed == "h2", let connectionPool = self.pool.http2Pool, let connection = self.connection {
             self.connectAttempt = nil
-            self.pool.worker.timers.clear(self)
+            self.pool.worker.timers.clearDeadline(self)
             self.detachTransport()
             connectionPool.adopt(connection, backend: self.backend, for: self)
         } else {
@@ -61,7 +61,7 @@ extension UpstreamHandler {
 
     private func markReady() {
         self.connectAttempt = nil
-        self.pool.worker.timers.clear(self)
+        self.pool.worker.timers.clearDeadline(self)
         self.pool.connectEnded(self, .success(()))
     }
 

@@ -33,9 +33,9 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Whether the connection came from the idle pool, and so may be stale.
     var isReused = false
     /// Whether this is a single-use HTTP/2 stream.
-    var isStream = false
+    var isHTTP2Stream = false
     /// Whether the connection is idle beyond the pool's `keepalive` limit.
-    var isSurplus = false
+    var exceedsKeepAliveLimit = false
     /// Whether the connection is established and not closed.
     private(set) var isOpen = false
     /// Whether bytes are being delivered, and more of the same read may follow.
@@ -43,11 +43,11 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Set between the end of an exchange and the return to the pool, while the request still counts as in flight.
     private var isReturningToPool = false
     /// The client whose exchange has just ended here; its next request waits until the connection can be reused.
-    private var waitingClient: ClientConnection?
+    private var clientAwaitingRelease: ClientConnection?
     /// The last exchange's backend slot, held until the connection is back in the pool.
     private var lease: Lease?
     /// When the last exchange ended.
-    private var endedAt: UInt64 = 0
+    private var lastExchangeEndedAt: UInt64 = 0
     private var isReadPaused = false
     /// Whether the connection stays writable after the backend's half-close, as in a tunnel.
     private var allowsHalfClosure = false
@@ -87,13 +87,13 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     ///
     /// Only then is the lease released and the client's `backendReleased()` called, so that the next request finds the
     /// connection. The idle timeout counts from `now`.
-    func exchangeEnded(_ waitingClient: ClientConnection, _ lease: consuming Lease, now: UInt64) {
+    func exchangeEnded(_ clientAwaitingRelease: ClientConnection, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
-        self.waitingClient = waitingClient
+        self.clientAwaitingRelease = clientAwaitingRelease
         self.lease = consume lease
-        self.endedAt = now
+        self.lastExchangeEndedAt = now
         self.isReturningToPool = true
-        if !self.isReading { self.returnIfDrained() }
+        if !self.isReading { self.returnToPoolIfDrained() }
     }
 
     /// Drains a discarded response, holding the lease until that is done.
@@ -102,7 +102,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     func discardResponse(_ drainer: ResponseDrainer?, rest: ByteBuffer, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
         self.lease = consume lease
-        self.endedAt = now
+        self.lastExchangeEndedAt = now
         self.isReturningToPool = true
         guard let drainer, drainer.read(rest) else {
             self.close()
@@ -110,13 +110,13 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         }
         guard !drainer.isComplete else { return }
         self.drainer = drainer
-        self.pool.worker.timers.set(self, now: now, after: ResponseDrainer.timeout)
+        self.pool.worker.timers.setDeadline(self, now: now, after: ResponseDrainer.timeout)
     }
 
     /// Returns the connection to the pool, first reading any data that may follow the response.
-    private func returnIfDrained() {
+    private func returnToPoolIfDrained() {
         guard self.isReturningToPool, self.drainer == nil else { return }
-        guard let connection = self.connection, connection.mayHaveMore else {
+        guard let connection = self.connection, connection.mayHaveMoreInput else {
             self.returnToPool()
             return
         }
@@ -127,16 +127,18 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     private func returnToPool() {
         guard self.isReturningToPool else { return }
         self.isReturningToPool = false
-        if self.pinnedTo?.isClosed == true || (self.proxyHeader != nil && self.waitingClient?.isDisconnected != false) {
+        if self.pinnedTo?.isClosed == true
+            || (self.proxyHeader != nil && self.clientAwaitingRelease?.isDisconnected != false)
+        {
             // The client that this connection is dedicated to has disconnected.
             self.close()
         } else if self.isOpen {
-            self.pool.returnToPool(self, now: self.endedAt)
+            self.pool.returnToPool(self, now: self.lastExchangeEndedAt)
         }
         _ = self.lease.take()
-        let waitingClient = self.waitingClient
-        self.waitingClient = nil
-        waitingClient?.backendReleased()
+        let clientAwaitingRelease = self.clientAwaitingRelease
+        self.clientAwaitingRelease = nil
+        clientAwaitingRelease?.backendReleased()
     }
 
     // MARK: I/O for exchanges
@@ -166,7 +168,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Detaches the exchange, and closes after pending writes or the idle timeout.
     func closeWhenWritten(now: UInt64) {
         self.exchange = nil
-        self.pool.worker.timers.set(self, now: now, after: self.pool.settings.idleTimeout)
+        self.pool.worker.timers.setDeadline(self, now: now, after: self.pool.settings.idleTimeout)
         self.connection?.endOutput()
     }
 
@@ -197,7 +199,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
             return
         }
         guard self.exchange == nil else { return }
-        self.pool.removeIdle(self)
+        self.pool.removeIdleConnection(self)
         self.close()
     }
 }
@@ -226,12 +228,12 @@ extension UpstreamHandler: ConnectionDelegate {
     func readEnded() {
         self.exchange?.responseReadComplete()
         self.isReading = false
-        self.returnIfDrained()
+        self.returnToPoolIfDrained()
         self.readMore()
     }
 
     func inputEnded() {
-        if self.allowsHalfClosure || self.isStream, let exchange = self.exchange {
+        if self.allowsHalfClosure || self.isHTTP2Stream, let exchange = self.exchange {
             exchange.upstreamHalfClosed()
             return
         }
@@ -264,7 +266,7 @@ extension UpstreamHandler: ConnectionDelegate {
             self.exchange = nil
             exchange.upstreamClosed(self, error: self.lastError)
         } else {
-            self.pool.removeIdle(self)
+            self.pool.removeIdleConnection(self)
         }
         self.connection = nil
     }

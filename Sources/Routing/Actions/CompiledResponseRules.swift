@@ -74,7 +74,7 @@ package final class CompiledResponseRules: Sendable {
     }
 
     /// The statuses to which nginx's `expires` applies.
-    private static let expirableStatuses: Set<Int> = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
+    private static let statusesWithExpiresHeader: Set<Int> = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
     private let rules: [CompiledRule]
 
@@ -120,7 +120,9 @@ package final class CompiledResponseRules: Sendable {
             else { continue }
             isChanged = true
             Self.editHeaders(&headers, by: rule, budget)
-            if let expiry = rule.expiry, !rule.statuses.isEmpty || Self.expirableStatuses.contains(currentStatus) {
+            if let expiry = rule.expiry,
+                !rule.statuses.isEmpty || Self.statusesWithExpiresHeader.contains(currentStatus)
+            {
                 Self.applyExpiry(expiry, in: &headers, now: now)
             }
             // Never change the status of a 204 or 304: it has no body, but the new status would imply one.

@@ -57,7 +57,7 @@ extension CompressionRules {
             case .zstd: .zstd
             }
         }
-        self.init(codings: codings, types: compression.types, minSize: compression.minSize)
+        self.init(codings: codings, mediaTypePatterns: compression.types, minSize: compression.minSize)
     }
 }
 
@@ -78,10 +78,10 @@ extension ResponseURLRewrite {
         let prefix: String? = if case .prefix(let prefix)? = route?.match.path { prefix } else { nil }
         self.init(
             scope,
-            prefix: prefix,
-            locations: back.locations.map { ($0.from, $0.to) },
-            cookiePaths: back.cookiePaths.map { ($0.from, $0.to) },
-            cookieDomains: back.cookieDomains.map { ($0.from, $0.to) }
+            clientPathPrefix: prefix,
+            locationReplacements: back.locations.map { ($0.from, $0.to) },
+            cookiePathReplacements: back.cookiePaths.map { ($0.from, $0.to) },
+            cookieDomainReplacements: back.cookieDomains.map { ($0.from, $0.to) }
         )
     }
 }

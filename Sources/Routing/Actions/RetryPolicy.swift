@@ -9,27 +9,27 @@ package final class RetryPolicy: Sendable {
     /// Whether an attempt that exceeds `perTryTimeout` keeps running alongside the next one (hedging).
     package let isHedgingEnabled: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
-    package let backendWait: UInt64
+    package let backendWaitTimeout: UInt64
     /// The default time that a request waits for a reachable backend, in nanoseconds.
-    package static let defaultWait = RetrySettings.defaults.wait.nanoseconds
-    private let statuses: [Int]
+    package static let defaultBackendWaitTimeout = RetrySettings.defaults.wait.nanoseconds
+    private let retriableStatuses: [Int]
 
     package init(_ retries: RetrySettings) {
         var rules = RetryRules()
         rules.maxAttempts = retries.attempts
         rules.onConnectFailure = retries.onConnectFailure
         rules.onReset = retries.onReset
-        rules.includesNonIdempotent = retries.includesNonIdempotent
+        rules.retriesNonIdempotent = retries.includesNonIdempotent
         rules.retriesOnStatusOrTimeout = !retries.statuses.isEmpty || retries.perTryTimeout != nil
         self.rules = rules
         self.perTryTimeout = retries.perTryTimeout?.nanoseconds
         self.isHedgingEnabled = retries.hedges
-        self.backendWait = retries.wait.nanoseconds
-        self.statuses = retries.statuses
+        self.backendWaitTimeout = retries.wait.nanoseconds
+        self.retriableStatuses = retries.statuses
     }
 
     /// Whether this response status triggers a retry on another backend.
-    package func isRetriable(status: Int) -> Bool { status >= 400 && self.statuses.contains(status) }
+    package func isRetriable(status: Int) -> Bool { status >= 400 && self.retriableStatuses.contains(status) }
 }
 
 /// The conditions for retrying a request on another backend.
@@ -43,7 +43,7 @@ package struct RetryRules: Equatable, BitwiseCopyable {
     /// Whether to retry when the connection closes before the response.
     package var onReset: Bool
     /// Whether a non-idempotent request may be sent to more than one backend.
-    package var includesNonIdempotent: Bool
+    package var retriesNonIdempotent: Bool
     /// Whether a response status or a per-try timeout can trigger a retry.
     package var retriesOnStatusOrTimeout: Bool
 
@@ -52,7 +52,7 @@ package struct RetryRules: Equatable, BitwiseCopyable {
         self.maxAttempts = Self.defaultAttempts
         self.onConnectFailure = true
         self.onReset = true
-        self.includesNonIdempotent = false
+        self.retriesNonIdempotent = false
         self.retriesOnStatusOrTimeout = false
     }
 

@@ -20,7 +20,7 @@ package final class RouteActions: Sendable {
     /// The static file directory, if any.
     package let files: StaticFileServer?
     /// Whether there is no fallback target for missing files.
-    package let hasOnlyFiles: Bool
+    package let servesOnlyStaticFiles: Bool
     /// The request mirroring settings, if any.
     package let mirror: Route.Mirror?
     /// The templates of settings that contain request variables, if any.
@@ -38,13 +38,13 @@ package final class RouteActions: Sendable {
         let name = route.limitScope ?? "\(location.index)"
         self.limits = limiters?.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: name) ?? []
         self.files = route.files.map { StaticFileServer($0) }
-        self.hasOnlyFiles = route.hasOnlyFiles
+        self.servesOnlyStaticFiles = route.hasOnlyFiles
         self.target =
             switch route.target {
-            case .respond where self.hasOnlyFiles: .respond(.missingFile)
+            case .respond where self.servesOnlyStaticFiles: .respond(.missingFile)
             case .pool(let pool): .pool(pool)
-            case .split(let shares, let key): .split(WeightedSplit(shares, key: key))
-            case .named(let text, let pools): .dynamicPool(DynamicPoolSelector(text, pools: pools))
+            case .split(let shares, let key): .split(WeightedSplit(shares, hashKeySource: key))
+            case .named(let text, let pools): .dynamicPool(DynamicPoolSelector(text, poolIndicesByName: pools))
             case .redirect(let redirect): .redirect(RedirectResponse(redirect, match: route.match))
             case .respond(let response): .respond(PreparedResponse(response))
             }

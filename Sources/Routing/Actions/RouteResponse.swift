@@ -129,7 +129,7 @@ package struct RedirectResponse: Sendable {
         if let port = self.port {
             if port != (scheme == "https" ? 443 : 80) { head += ":\(port)".utf8 }
         } else if self.host == nil, scheme == current, view.client.requestedPort != 0 {
-            if "\(view.client.requestedPort)" != "\(view.client.schemePort)" {
+            if "\(view.client.requestedPort)" != "\(view.client.defaultPortForScheme)" {
                 head += ":\(view.client.requestedPort)".utf8
             }
         } else if self.host == nil, scheme == current {
@@ -142,7 +142,7 @@ package struct RedirectResponse: Sendable {
         let request = view.parser.request
         var target: [UInt8] = []
         let path =
-            request.form == .asterisk
+            request.targetForm == .asterisk
             ? UnsafeRawBufferPointer("/") : view.path
         if let change = self.path {
             change.forEachSlice(of: path) { target += $0 }

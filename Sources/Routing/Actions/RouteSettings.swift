@@ -37,7 +37,7 @@ package final class RouteSettings: Sendable {
                 headers: headers,
                 host: route.rewrite.host,
                 path: path,
-                prefix: route.strippedPrefix
+                strippedPrefix: route.strippedPrefix
             ) : nil
         self.responseChanges = HeaderEdits(route.responseHeaders)
         self.responseTimeout = route.timeouts.response?.nanoseconds

@@ -37,7 +37,7 @@ package struct RouteSettingsCache {
     }
 
     private mutating func lookUp(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
-        let key = Key(path: route.match.path, options: route.options.identity)
+        let key = Key(path: route.match.path, options: route.options.storageIdentifier)
         if let cached = self.cached[key], cached.route == route { return cached.prepared }
         let rules = try ResponsePolicy(
             route.responseSettings.inheriting(self.responses),

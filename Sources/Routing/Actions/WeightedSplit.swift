@@ -7,14 +7,14 @@ package struct WeightedSplit: Sendable {
     /// The cumulative weight at each target.
     private let cumulativeWeights: [UInt64]
     /// The request attribute hashed to choose a pool; ``HashKeySource/none`` chooses at random.
-    package let key: HashKeySource
+    package let hashKeySource: HashKeySource
 
-    init(_ targets: [Route.WeightedTarget], key: Pool.HashKey?) {
+    init(_ targets: [Route.WeightedTarget], hashKeySource: Pool.HashKey?) {
         self.targets = targets.filter { $0.weight > 0 }
         var cumulativeWeights: [UInt64] = []
         for share in self.targets { cumulativeWeights.append((cumulativeWeights.last ?? 0) + UInt64(share.weight)) }
         self.cumulativeWeights = cumulativeWeights
-        self.key = key.map(HashKeySource.init) ?? .none
+        self.hashKeySource = hashKeySource.map(HashKeySource.init) ?? .none
     }
 
     /// Maps a uniformly distributed number to a target; nil if all weights are 0.
@@ -27,7 +27,7 @@ package struct WeightedSplit: Sendable {
     }
 
     /// Remixes a hash key so that the pool choice is independent of a backend choice that uses the same key.
-    package static func mix(_ key: UInt64) -> UInt64 {
+    package static func remixHashKey(_ key: UInt64) -> UInt64 {
         var mixed = key ^ 0x5851_F42D_4C95_7F2D
         mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
         mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB

@@ -39,7 +39,7 @@ package final class BanTable: Sendable {
     /// The active entry for an address.
     ///
     /// A ban takes precedence over a limit, and a client entry over a network entry.
-    package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> SharedTableRecord? {
+    package func activeRecord(for address: IPAddress, now: @autoclosure () -> UInt64) -> SharedTableRecord? {
         let client = BanSubject(client: address)
         var found = self.entry(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
         guard self.networkBans.writeCount != 0 else { return found }
@@ -78,7 +78,7 @@ package final class BanTable: Sendable {
     /// Bans or rate-limits a subject until `end`.
     ///
     /// An `end` that is not in the future lifts the ban.
-    package func set(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
+    package func setBan(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
         -> SharedTableRecord?
     {
         let entry = self.table(of: subject).update(subject.key) { existing in
@@ -97,7 +97,7 @@ package final class BanTable: Sendable {
     /// Counts an offense at this node.
     func recordOffense(_ subject: BanSubject, by rule: CompiledBanRule, now: UInt64) {
         var one = OffenseReport()
-        (one.ruleID, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.window)
+        (one.ruleID, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.windowMilliseconds)
         self.add(one, by: rule, now: now)
         self.clientBans.signalUpdate()
     }
@@ -119,7 +119,7 @@ package final class BanTable: Sendable {
         let entry = self.clientBans.update(offenses.subject) { existing in
             if let existing, existing.end > now, existing.inlineValue == 0 { return nil }
             let level = min(32, existing.map { $0.expiry > now ? BanInfo($0).level : 0 } ?? 0) + 1
-            let end = now + rule.duration(level: level)
+            let end = now + rule.banDuration(level: level)
             var entry = SharedTableEntry(time: now, end: end, expiry: end + Self.escalationPeriod)
             entry.content = Packer.bytes(BanInfo(level: level, reason: rule.reason, origin: self.node))
             return entry
@@ -143,11 +143,11 @@ package final class BanTable: Sendable {
     }
 
     /// The number of bans created by rules on this node.
-    package var createdCount: Int { self.createdBans.withLock { $0.count } }
+    package var createdBanCount: Int { self.createdBans.withLock { $0.count } }
 
     /// Removes expired offenses, and blocklists that are not in `sources`.
     package func sweep(keeping sources: [BanList], now: UInt64) {
-        self.offenses.withLock { $0.sweep(now: now) }
+        self.offenses.withLock { $0.removeExpired(now: now) }
         self.blocklists.withLock { blocklists in
             for (location, list) in blocklists
             where list.count > 0 && !sources.contains(where: { $0.location == location }) {

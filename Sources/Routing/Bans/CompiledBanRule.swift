@@ -7,16 +7,16 @@ import HTTPWire
 package final class CompiledBanRule: Sendable {
     /// An identifier that is equal on all nodes with the same configuration.
     let id: UInt64
-    let threshold: Int
+    let offenseThreshold: Int
     /// The counting window in milliseconds.
-    let window: UInt64
+    let windowMilliseconds: UInt64
     /// The reason shown to operators for bans that this rule creates.
     let reason: String
     let key: LimitKey
     private let rule: BanRule
     /// The source of the client key; nil uses the IP address.
     private let keySource: HashKeySource?
-    private let keySeed: UInt64
+    private let clientHashSeed: UInt64
     private let trapPaths: [[UInt8]]
     private let exemptAddresses: AddressSet
     fileprivate let banTable: BanTable
@@ -27,9 +27,11 @@ package final class CompiledBanRule: Sendable {
     /// `owner` identifies the listener or route and the rule's index in it.
     init(_ rule: BanRule, owner: String, exemptAddresses: AddressSet, banTable: BanTable) {
         (self.rule, self.exemptAddresses, self.banTable) = (rule, exemptAddresses, banTable)
-        (self.id, self.threshold, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
+        (self.id, self.offenseThreshold, self.windowMilliseconds) = (
+            XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000
+        )
         (self.key, self.keySource) = (LimitKey(rule.key), rule.key.map { HashKeySource($0) })
-        self.keySeed = XXH64.hash(rule.key.map(Self.text) ?? "")
+        self.clientHashSeed = XXH64.hash(rule.key.map(Self.text) ?? "")
         self.trapPaths = rule.paths.map { path in
             Array(path.utf8).withUnsafeBytes { RequestPath.withNormalized($0) { Array($0) } }
         }
@@ -50,7 +52,7 @@ package final class CompiledBanRule: Sendable {
     }
 
     /// The ban duration in milliseconds at an escalation level, starting from 1.
-    func duration(level: Int) -> UInt64 {
+    func banDuration(level: Int) -> UInt64 {
         let (first, longest) = (
             self.rule.duration.nanoseconds / 1_000_000, self.rule.maxDuration.nanoseconds / 1_000_000
         )
@@ -60,13 +62,13 @@ package final class CompiledBanRule: Sendable {
     /// Identifies the client to charge if this request turns out to be an offense.
     ///
     /// Returns nil if the request can neither be an offense nor be blocked by a ban on the rule's `key`.
-    package func candidate(in request: RequestView) -> BanCandidate? {
+    package func banCandidate(in request: RequestView) -> BanCandidate? {
         guard !self.exemptAddresses.contains(request.client.address) else { return nil }
         let hitTrapPath = self.isTrapPath(request)
         if let value = self.keySource?.keyIfPresent(request) {
             return BanCandidate(
                 rule: self,
-                subject: .key(HashMixer.combine(self.keySeed, value)),
+                subject: .key(HashMixer.combine(self.clientHashSeed, value)),
                 hitTrapPath: hitTrapPath
             )
         }
@@ -77,7 +79,7 @@ package final class CompiledBanRule: Sendable {
     }
 
     /// Identifies the client to charge with an offense when only its IP address is known.
-    package func candidate(at address: IPAddress?) -> BanCandidate? {
+    package func banCandidate(at address: IPAddress?) -> BanCandidate? {
         guard let address, !self.exemptAddresses.contains(address) else { return nil }
         return BanCandidate(rule: self, subject: BanSubject(client: address), hitTrapPath: false)
     }

@@ -79,7 +79,7 @@ package final class IPBlocklist: Sendable {
 
     /// Parses one address per line, CrowdSec's CSV or JSON, or Spamhaus's JSON lines.
     private static func parseNetworks(in bytes: [UInt8]) throws(LoadError) -> [IPNetwork] {
-        let text = YAMLDocument.text(of: bytes).trimmingPrefix("\u{FEFF}")
+        let text = YAMLDocument.lenientlyDecodedText(of: bytes).trimmingPrefix("\u{FEFF}")
         if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first),
             JSONLimits.isWithinLimits(text.utf8),
             let whole = try? JSONDecoder().decode(BlocklistJSONValue?.self, from: Data(text.utf8))

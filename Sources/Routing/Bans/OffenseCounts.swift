@@ -46,7 +46,7 @@ struct OffenseCounts {
     private static let bucketsPerWindow: UInt64 = 32
 
     private var records: [Key: Record] = [:]
-    private var unreported: [Key: OffenseReport] = [:]
+    private var unreportedOffenses: [Key: OffenseReport] = [:]
 
     var count: Int { self.records.count }
 
@@ -57,7 +57,7 @@ struct OffenseCounts {
         -> CompiledBanRule?
     {
         let key = Key(rule: offenses.ruleID, subject: offenses.subject)
-        if self.records.count >= Self.limits.clients { self.evict(now: now) }
+        if self.records.count >= Self.limits.clients { self.evictLeastOffending(now: now) }
         var record = self.records.removeValue(forKey: key) ?? Record()
         (record.window, record.rule) = (offenses.window, rule ?? record.rule)
         record.buckets.removeAll { $0.time < since || $0.time &+ offenses.window <= now }
@@ -67,29 +67,29 @@ struct OffenseCounts {
         } else {
             record.buckets.append((now, count))
         }
-        if let rule = record.rule, record.sum >= rule.threshold { return rule }
+        if let rule = record.rule, record.sum >= rule.offenseThreshold { return rule }
         self.records[key] = record
-        if rule != nil, self.unreported.count < Self.limits.untold || self.unreported[key] != nil {
+        if rule != nil, self.unreportedOffenses.count < Self.limits.untold || self.unreportedOffenses[key] != nil {
             var report = offenses
-            report.count += self.unreported[key]?.count ?? 0
-            self.unreported[key] = report
+            report.count += self.unreportedOffenses[key]?.count ?? 0
+            self.unreportedOffenses[key] = report
         }
         return nil
     }
 
     mutating func takeUnreported() -> [OffenseReport] {
-        defer { self.unreported = [:] }
-        return Array(self.unreported.values)
+        defer { self.unreportedOffenses = [:] }
+        return Array(self.unreportedOffenses.values)
     }
 
     /// Removes clients whose offenses have all expired.
-    mutating func sweep(now: UInt64) {
+    mutating func removeExpired(now: UInt64) {
         self.records = self.records.filter { ($0.value.buckets.last?.time ?? 0) &+ $0.value.window > now }
     }
 
     /// Frees space by evicting the half of the clients with the fewest offenses.
-    private mutating func evict(now: UInt64) {
-        self.sweep(now: now)
+    private mutating func evictLeastOffending(now: UInt64) {
+        self.removeExpired(now: now)
         let sums = self.records.map { (key: $0.key, sum: $0.value.sum) }.sorted { $0.sum > $1.sum }
         for (key, _) in sums.dropFirst(Self.limits.clients / 2) { self.records[key] = nil }
     }

@@ -43,7 +43,7 @@ enum FormScanner {
             }
             start = end + 1
             if start - charged >= self.bytesPerBudgetCheck {
-                guard budget.allows(steps: start - charged) else { return ambiguous }
+                guard budget.allows(stepsSinceClockCheck: start - charged) else { return ambiguous }
                 charged = start
             }
         }

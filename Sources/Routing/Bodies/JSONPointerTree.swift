@@ -17,7 +17,7 @@ struct JSONPointerTree: Sendable {
     /// The first is the document root.
     let nodes: [PointerNode]
     /// The number of pointers, which are numbered from 0.
-    let count: Int
+    let pointerCount: Int
 
     /// Builds the tree from each pointer's unescaped tokens and its zero-based index.
     init(_ pointers: [[String]: Int]) {
@@ -32,7 +32,7 @@ struct JSONPointerTree: Sendable {
                     continue
                 }
                 childrenByKey[nodeIndex][name] = nodes.count
-                if let index = Self.index(token) { nodes[nodeIndex].childrenByIndex[index] = nodes.count }
+                if let index = Self.parseArrayIndex(token) { nodes[nodeIndex].childrenByIndex[index] = nodes.count }
                 nodes.append(PointerNode(parent: nodeIndex))
                 childrenByKey.append([:])
                 nodeIndex = nodes.count - 1
@@ -41,11 +41,11 @@ struct JSONPointerTree: Sendable {
         }
         for (nodeIndex, names) in childrenByKey.enumerated() { nodes[nodeIndex].childrenByKey = ByteStringTable(names) }
         self.nodes = nodes
-        self.count = pointers.count
+        self.pointerCount = pointers.count
     }
 
     /// Parses a token as an array index, if it is one.
-    private static func index(_ token: String) -> Int? {
+    private static func parseArrayIndex(_ token: String) -> Int? {
         let isIndex = token == "0" || (token.first != "0" && token.utf8.allSatisfy { (0x30...0x39).contains($0) })
         return isIndex ? Int(token) : nil
     }

@@ -27,22 +27,22 @@ struct JSONScanner {
     private static let bytesPerBudgetCheck = 4_096
 
     private let bytes: UnsafeRawBufferPointer
-    private let tree: JSONPointerTree
+    private let pointerTree: JSONPointerTree
     private let budget: MatchBudget
     private var position = 0
     /// The number of input bytes already counted against the CPU time budget.
-    private var chargedBytes = 0
+    private var bytesChargedToBudget = 0
     /// The results, by pointer index.
     private var results: [LookupResult]
     /// How often each node of the JSON pointer tree was visited, to detect duplicate object keys.
-    private var visitCounts: [UInt8]
+    private var visitCountsByNode: [UInt8]
 
     private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: MatchBudget) {
         self.bytes = bytes
-        self.tree = tree
+        self.pointerTree = tree
         self.budget = budget
-        self.results = [LookupResult](repeating: .missing, count: tree.count)
-        self.visitCounts = [UInt8](repeating: 0, count: tree.nodes.count)
+        self.results = [LookupResult](repeating: .missing, count: tree.pointerCount)
+        self.visitCountsByNode = [UInt8](repeating: 0, count: tree.nodes.count)
     }
 
     /// Looks up every pointer, in index order.
@@ -56,24 +56,31 @@ struct JSONScanner {
         var scanner = JSONScanner(bytes, tree, budget)
         let isValue = scanner.parseValue(at: 0, depth: 0)
         scanner.skipSpace()
-        guard isValue, scanner.position == bytes.count else { return Array(repeating: .ambiguous, count: tree.count) }
+        guard isValue, scanner.position == bytes.count else {
+            return Array(repeating: .ambiguous, count: tree.pointerCount)
+        }
         scanner.markDuplicatesAmbiguous()
         return scanner.results
     }
 
     /// Marks results at or below a duplicated key as ambiguous.
     private mutating func markDuplicatesAmbiguous() {
-        guard self.visitCounts.contains(where: { $0 > 1 }) else { return }
-        for (nodeIndex, node) in self.tree.nodes.enumerated() {
-            self.visitCounts[nodeIndex] = max(self.visitCounts[nodeIndex], self.visitCounts[node.parent] > 1 ? 2 : 0)
-            if self.visitCounts[nodeIndex] > 1, node.pointerIndex >= 0 { self.results[node.pointerIndex] = .ambiguous }
+        guard self.visitCountsByNode.contains(where: { $0 > 1 }) else { return }
+        for (nodeIndex, node) in self.pointerTree.nodes.enumerated() {
+            self.visitCountsByNode[nodeIndex] = max(
+                self.visitCountsByNode[nodeIndex],
+                self.visitCountsByNode[node.parent] > 1 ? 2 : 0
+            )
+            if self.visitCountsByNode[nodeIndex] > 1, node.pointerIndex >= 0 {
+                self.results[node.pointerIndex] = .ambiguous
+            }
         }
     }
 
     /// Counts a visit to a tree node and returns its index, or -1 for a value outside the tree.
     private mutating func visit(_ nodeIndex: Int?) -> Int {
         guard let nodeIndex else { return -1 }
-        self.visitCounts[nodeIndex] = min(2, self.visitCounts[nodeIndex] + 1)
+        self.visitCountsByNode[nodeIndex] = min(2, self.visitCountsByNode[nodeIndex] + 1)
         return nodeIndex
     }
 
@@ -104,7 +111,7 @@ struct JSONScanner {
         guard depth <= Self.maxDepth, self.chargeBudget() else { return false }
         self.skipSpace()
         let start = self.position
-        let pointer = nodeIndex < 0 ? -1 : self.tree.nodes[nodeIndex].pointerIndex
+        let pointer = nodeIndex < 0 ? -1 : self.pointerTree.nodes[nodeIndex].pointerIndex
         switch self.nextByte {
         case UInt8(ascii: "{"):
             if pointer >= 0 { self.results[pointer] = .container }
@@ -130,17 +137,17 @@ struct JSONScanner {
     ///
     /// Returns false if it is exhausted.
     private mutating func chargeBudget() -> Bool {
-        let count = self.position - self.chargedBytes
+        let count = self.position - self.bytesChargedToBudget
         guard count >= Self.bytesPerBudgetCheck else { return true }
-        self.chargedBytes = self.position
-        return self.budget.allows(steps: count)
+        self.bytesChargedToBudget = self.position
+        return self.budget.allows(stepsSinceClockCheck: count)
     }
 
     private mutating func parseObject(at nodeIndex: Int, depth: Int) -> Bool {
         self.position += 1
         self.skipSpace()
         if self.consume(UInt8(ascii: "}")) { return true }
-        let members = nodeIndex < 0 ? nil : self.tree.nodes[nodeIndex].childrenByKey
+        let members = nodeIndex < 0 ? nil : self.pointerTree.nodes[nodeIndex].childrenByKey
         repeat {
             self.skipSpace()
             guard self.nextByte == UInt8(ascii: "\""), let name = self.parseString(keeping: members != nil) else {
@@ -159,7 +166,7 @@ struct JSONScanner {
         self.position += 1
         self.skipSpace()
         if self.consume(UInt8(ascii: "]")) { return true }
-        let elements = nodeIndex < 0 ? [:] : self.tree.nodes[nodeIndex].childrenByIndex
+        let elements = nodeIndex < 0 ? [:] : self.pointerTree.nodes[nodeIndex].childrenByIndex
         var index = 0
         repeat {
             let element = self.visit(elements.isEmpty ? nil : elements[index])

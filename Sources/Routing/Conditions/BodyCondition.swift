@@ -75,7 +75,7 @@ final class BodyCondition: Sendable {
 
     private func matches(_ body: UnsafeRawBufferPointer, _ request: RouteMatchContext) -> Bool {
         let budget = request.budget
-        guard budget.allows(steps: 1) else { return false }
+        guard budget.allows(stepsSinceClockCheck: 1) else { return false }
         switch self.source {
         case .whole:
             guard case .regex(let regex) = self.matcher else { return false }

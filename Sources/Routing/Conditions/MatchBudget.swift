@@ -8,7 +8,7 @@ package final class MatchBudget {
     /// The CPU time limit in nanoseconds.
     ///
     /// A step in progress may overrun it by a few milliseconds.
-    static let maxTime: Int64 = 20_000_000
+    static let maxCPUNanoseconds: Int64 = 20_000_000
     /// The number of work steps (tens of microseconds in total) between reads of the CPU clock, which cost a system
     /// call each.
     private static let stepsPerClockCheck = 16_384
@@ -17,9 +17,9 @@ package final class MatchBudget {
     /// The work steps charged for each starting offset of a ``ShortRegexSearch``.
     ///
     /// This keeps the searches between two clock checks no slower than the widest window of a ``WindowedRegexSearch``.
-    private static let stepsPerStartOffset = stepsPerClockCheck / WindowedRegexSearch.maxWindow
+    private static let stepsPerStartOffset = stepsPerClockCheck / WindowedRegexSearch.maxOffsetsPerWindow
 
-    private var steps = 0
+    private var stepsSinceClockCheck = 0
     private var startTime: Int64?
     private var previouslyUsedNanoseconds: Int64 = 0
     /// How often the clock was read, for tests.
@@ -30,16 +30,16 @@ package final class MatchBudget {
     var isHeadMatchAborted = false
 
     /// Reusable state for searching short values.
-    private(set) lazy var shortSearch = ShortRegexSearch()
+    private(set) lazy var shortRegexSearch = ShortRegexSearch()
 
     package init() {}
 
     /// Resets the budget for a request that has already consumed `used` nanoseconds.
     package func reset(usedNanoseconds: Int64 = 0) {
-        self.steps = 0
+        self.stepsSinceClockCheck = 0
         self.startTime = nil
         self.previouslyUsedNanoseconds = usedNanoseconds
-        self.isExhausted = usedNanoseconds > Self.maxTime
+        self.isExhausted = usedNanoseconds > Self.maxCPUNanoseconds
         self.isHeadMatchAborted = false
     }
 
@@ -51,21 +51,21 @@ package final class MatchBudget {
     }
 
     /// Charges one regex match and returns whether it may run.
-    func allowsMatch() -> Bool { self.allows(steps: Self.stepsPerMatch) }
+    func allowsRegexMatch() -> Bool { self.allows(stepsSinceClockCheck: Self.stepsPerMatch) }
 
     /// Charges a short search with `starts` starting offsets and returns whether it may run.
-    func allowsSearch(from starts: Int) -> Bool {
+    func allowsRegexSearch(from starts: Int) -> Bool {
         if self.startTime == nil { self.checkClock() }
-        return self.allows(steps: starts * Self.stepsPerStartOffset)
+        return self.allows(stepsSinceClockCheck: starts * Self.stepsPerStartOffset)
     }
 
     /// Charges `steps` (bytes read or values compared) and returns whether the work may proceed.
-    func allows(steps: Int) -> Bool {
-        self.steps += steps
-        if self.steps >= Self.stepsPerClockCheck {
+    func allows(stepsSinceClockCheck: Int) -> Bool {
+        self.stepsSinceClockCheck += stepsSinceClockCheck
+        if self.stepsSinceClockCheck >= Self.stepsPerClockCheck {
             self.checkClock()
             // The work just charged has not run yet, so it counts towards the next clock check.
-            self.steps = steps
+            self.stepsSinceClockCheck = stepsSinceClockCheck
         }
         return !self.isExhausted
     }
@@ -74,10 +74,10 @@ package final class MatchBudget {
     ///
     /// Called around expensive operations.
     func checkClock() {
-        self.steps = 0
+        self.stepsSinceClockCheck = 0
         self.clockCheckCount += 1
         if self.startTime == nil { self.startTime = Self.cpuTime() }
-        if self.usedNanoseconds > Self.maxTime { self.isExhausted = true }
+        if self.usedNanoseconds > Self.maxCPUNanoseconds { self.isExhausted = true }
     }
 
     /// This thread's CPU time in nanoseconds, which is independent of machine load.

@@ -20,11 +20,11 @@ struct QueryCondition: Sendable {
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ condition: Route.NamedValue, _ attributes: inout RequestAttributeRegistry) throws {
-        self.attributeIndices = Self.spellings(condition.name).map { attributes.registerParameter($0) }
+        self.attributeIndices = Self.rawAndDecodedForms(condition.name).map { attributes.registerParameter($0) }
         self.matcher =
             switch condition.value {
-            case .exact(let text): .exact(Self.spellings(text))
-            case .prefix(let text): .prefix(Self.spellings(text))
+            case .exact(let text): .exact(Self.rawAndDecodedForms(text))
+            case .prefix(let text): .prefix(Self.rawAndDecodedForms(text))
             case .regex(let pattern):
                 .regex(
                     try RegularExpression(pattern),
@@ -37,7 +37,7 @@ struct QueryCondition: Sendable {
     /// A configured string and, if different, its decoded form.
     ///
     /// The configuration may use either.
-    private static func spellings(_ text: String) -> [[UInt8]] {
+    private static func rawAndDecodedForms(_ text: String) -> [[UInt8]] {
         let written = Array(text.utf8)
         let decoded = written.withUnsafeBytes { QueryEncoding.withDecoded($0) { Array($0) } }
         return decoded == written ? [written] : [written, decoded]

@@ -18,8 +18,8 @@ package final class RegularExpression: @unchecked Sendable {
     /// The literal bytes that every match starts with, compared before running the regex (see ``RegexLiteralPrefix``).
     private let literalPrefix: [UInt8]
     // The compiled pattern and match context are read-only after `init`, so PCRE2 allows their use from any thread.
-    private let code: OpaquePointer
-    private let context: OpaquePointer
+    private let compiledPattern: OpaquePointer
+    private let matchContext: OpaquePointer
 
     /// A regex compilation error.
     package struct Failure: Error, CustomStringConvertible {
@@ -45,7 +45,7 @@ package final class RegularExpression: @unchecked Sendable {
             pcre2_compile_8($0.baseAddress, $0.count, options, &errorCode, &errorOffset, nil)
         }
         guard let compiled, let context = pcre2_match_context_create_8(nil) else {
-            throw Failure(description: "\(Self.message(errorCode)) at offset \(errorOffset)")
+            throw Failure(description: "\(Self.errorMessage(errorCode)) at offset \(errorOffset)")
         }
         // JIT compilation fails where executable memory is forbidden; PCRE2 then uses its interpreter.
         _ = pcre2_jit_compile_8(compiled, UInt32(PCRE2_JIT_COMPLETE))
@@ -53,13 +53,13 @@ package final class RegularExpression: @unchecked Sendable {
         pcre2_set_depth_limit_8(context, Self.matchLimit)
         self.isUnanchored = isUnanchored
         self.literalPrefix = RegexLiteralPrefix.bytes(of: pattern, isUnanchored: isUnanchored)
-        self.code = compiled
-        self.context = context
+        self.compiledPattern = compiled
+        self.matchContext = context
     }
 
     deinit {
-        pcre2_code_free_8(self.code)
-        pcre2_match_context_free_8(self.context)
+        pcre2_code_free_8(self.compiledPattern)
+        pcre2_match_context_free_8(self.matchContext)
     }
 
     /// Returns the compilation error for a pattern, or nil if it is valid.
@@ -89,9 +89,9 @@ package final class RegularExpression: @unchecked Sendable {
 
     /// Whether the whole value matches.
     private func matchesWhole(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
-        guard budget.allowsMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
+        guard budget.allowsRegexMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(matchData) }
-        return switch Self.match(self.code, subject, from: 0, matchData, self.context) {
+        return switch Self.match(self.compiledPattern, subject, from: 0, matchData, self.matchContext) {
         case 0...: true
         case PCRE2_ERROR_NOMATCH: false
         // A limit was exceeded, or the value is invalid UTF-8 in UTF-8 mode.
@@ -101,16 +101,18 @@ package final class RegularExpression: @unchecked Sendable {
 
     /// Whether any part of the value matches.
     private func matchesAnywhere(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
-        if subject.count < WindowedRegexSearch.maxWindow {
-            guard budget.allowsSearch(from: subject.count + 1) else { return nil }
-            if let isFound = budget.shortSearch.matchesAnywhere(self.code, in: subject) { return isFound }
+        if subject.count < WindowedRegexSearch.maxOffsetsPerWindow {
+            guard budget.allowsRegexSearch(from: subject.count + 1) else { return nil }
+            if let isFound = budget.shortRegexSearch.matchesAnywhere(self.compiledPattern, in: subject) {
+                return isFound
+            }
         }
-        guard budget.allowsMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
+        guard budget.allowsRegexMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(matchData) }
-        guard let context = pcre2_match_context_copy_8(self.context) else { return nil }
+        guard let context = pcre2_match_context_copy_8(self.matchContext) else { return nil }
         defer { pcre2_match_context_free_8(context) }
         var search = WindowedRegexSearch(
-            code: self.code,
+            code: self.compiledPattern,
             context: context,
             matchData: matchData,
             subject: subject,
@@ -124,10 +126,10 @@ package final class RegularExpression: @unchecked Sendable {
     ///
     /// Unmatched groups get empty ranges.
     func captureRanges(_ value: [UInt8]) -> [Range<Int>] {
-        guard let matchData = pcre2_match_data_create_from_pattern_8(self.code, nil) else { return [] }
+        guard let matchData = pcre2_match_data_create_from_pattern_8(self.compiledPattern, nil) else { return [] }
         defer { pcre2_match_data_free_8(matchData) }
         return value.withUnsafeBufferPointer { subject in
-            guard Self.match(self.code, subject, from: 0, matchData, self.context) > 0,
+            guard Self.match(self.compiledPattern, subject, from: 0, matchData, self.matchContext) > 0,
                 let offsets = pcre2_get_ovector_pointer_8(matchData)
             else { return [] }
             return (0..<Int(pcre2_get_ovector_count_8(matchData))).map { group in
@@ -152,7 +154,7 @@ package final class RegularExpression: @unchecked Sendable {
         return pcre2_match_8(code, subject.baseAddress, subject.count, start, UInt32(PCRE2_NO_JIT), matchData, context)
     }
 
-    private static func message(_ code: CInt) -> String {
+    private static func errorMessage(_ code: CInt) -> String {
         var text = [UInt8](repeating: 0, count: 256)
         let length = pcre2_get_error_message_8(code, &text, text.count)
         return length > 0 ? String(decoding: text.prefix(Int(length)), as: UTF8.self) : "error \(code)"

@@ -7,13 +7,13 @@ import CPCRE2
 /// few steps per offset, narrow ones with many. The request's budget bounds the total CPU time.
 struct WindowedRegexSearch {
     /// The PCRE2 step limit for one window of starting offsets, equal to a few milliseconds of CPU time.
-    private static let windowSteps = 1 << 20
+    private static let maxStepsPerWindow = 1 << 20
     /// The maximum number of starting offsets tried in one PCRE2 call.
     ///
     /// The search begins with this window size.
-    static let maxWindow = 4096
+    static let maxOffsetsPerWindow = 4096
     /// The step limit per offset in the widest window.
-    static let minStepsPerOffset = UInt32(windowSteps / maxWindow)
+    static let minStepsPerOffset = UInt32(maxStepsPerWindow / maxOffsetsPerWindow)
 
     let code: OpaquePointer
     /// The PCRE2 match context of this search.
@@ -41,11 +41,11 @@ struct WindowedRegexSearch {
     /// Whether any part of the value matches.
     mutating func run() -> Bool {
         self.budget.checkClock()
-        var (start, width) = (0, Self.maxWindow)
+        var (start, width) = (0, Self.maxOffsetsPerWindow)
         while start <= self.subject.count {
             // Clamp the window of starting offsets to the end of the searched value.
             let last = min(start + width - 1, self.subject.count)
-            let limit = UInt32(Self.windowSteps / width)
+            let limit = UInt32(Self.maxStepsPerWindow / width)
             pcre2_set_offset_limit_8(self.context, last)
             pcre2_set_match_limit_8(self.context, limit)
             pcre2_set_depth_limit_8(self.context, limit)
@@ -55,7 +55,7 @@ struct WindowedRegexSearch {
                 return true
             case PCRE2_ERROR_NOMATCH:
                 start = last + 1
-                width = min(2 * width, Self.maxWindow)
+                width = min(2 * width, Self.maxOffsetsPerWindow)
             case PCRE2_ERROR_MATCHLIMIT, PCRE2_ERROR_DEPTHLIMIT, PCRE2_ERROR_HEAPLIMIT:
                 if width == 1 {
                     self.wasAborted = true

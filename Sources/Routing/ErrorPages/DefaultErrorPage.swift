@@ -7,7 +7,7 @@ package enum DefaultErrorPage {
         switch format {
         case .text: nil
         case .json: self.problemDetails(info)
-        case .html: self.page(info)
+        case .html: self.htmlPage(info)
         }
     }
 
@@ -23,13 +23,13 @@ package enum DefaultErrorPage {
     /// A self-contained HTML page.
     ///
     /// Its footer has the details that a user can quote to support.
-    private static func page(_ info: ErrorResponseInfo) -> String {
-        let (title, advice) = self.wording(for: info.status)
-        return self.page(info, title: title, advice: advice, link: nil)
+    private static func htmlPage(_ info: ErrorResponseInfo) -> String {
+        let (title, advice) = self.titleAndAdvice(for: info.status)
+        return self.htmlPage(info, title: title, advice: advice, link: nil)
     }
 
     /// Renders the page with custom wording and an optional link to a next step.
-    package static func page(
+    package static func htmlPage(
         _ info: ErrorResponseInfo,
         title: String,
         advice: String,
@@ -71,7 +71,7 @@ package enum DefaultErrorPage {
     }
 
     /// The title and advice shown for a status.
-    private static func wording(for status: Int) -> (title: String, advice: String) {
+    private static func titleAndAdvice(for status: Int) -> (title: String, advice: String) {
         switch status {
         case 401: ("You need to sign in", "This page requires an account.")
         case 403: ("You may not see this page", "If you need access, contact the site administrator.")

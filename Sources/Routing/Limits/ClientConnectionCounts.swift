@@ -63,7 +63,7 @@ package final class ClientConnectionCounts: Sendable {
     /// Sets the number of nodes that share the limits, including this one.
     package func share(among nodeCount: Int) {
         guard self.nodeCount.exchange(nodeCount, ordering: .relaxed) != nodeCount else { return }
-        for shard in self.shards { shard.clients.withLock { $0.reevaluate(nodeCount: nodeCount) } }
+        for shard in self.shards { shard.clients.withLock { $0.rescheduleReports(nodeCount: nodeCount) } }
     }
 
     /// Returns the per-client connection counts that other nodes need to enforce the limits.
@@ -92,24 +92,24 @@ package final class ClientConnectionCounts: Sendable {
                 let (before, after) = (known[report.key], report.count > 0 ? report : nil)
                 guard before != after, before != nil || known.count < Self.maxRemoteClients else { continue }
                 known[report.key] = after
-                self.replace(before, by: after, of: report.key)
+                self.replaceRemoteReport(before, by: after, of: report.key)
             }
             if !known.isEmpty { remoteReports[node] = known }
         }
     }
 
     /// Removes the counts of a node that has left.
-    package func forget(_ node: String) {
+    package func removeNodeCounts(_ node: String) {
         self.remoteReports.withLock { remoteReports in
             for report in (remoteReports.removeValue(forKey: node) ?? [:]).values {
-                self.replace(report, by: nil, of: report.key)
+                self.replaceRemoteReport(report, by: nil, of: report.key)
             }
         }
     }
 
-    private func replace(_ old: Report?, by new: Report?, of key: UInt64) {
+    private func replaceRemoteReport(_ old: Report?, by new: Report?, of key: UInt64) {
         let nodeCount = self.nodeCount.load(ordering: .relaxed)
-        self.shard(of: key).clients.withLock { $0.replace(old, by: new, of: key, nodeCount: nodeCount) }
+        self.shard(of: key).clients.withLock { $0.replaceRemoteReport(old, by: new, of: key, nodeCount: nodeCount) }
     }
 }
 

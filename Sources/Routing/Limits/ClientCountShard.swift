@@ -2,33 +2,33 @@
 struct ClientCountShard: Sendable {
     private struct Client {
         /// The client's connections on this node.
-        var localCount: UInt32 = 0
+        var localConnectionCount: UInt32 = 0
         /// The number of other nodes that have asked for this client's local connection count.
-        var requesterCount: UInt32 = 0
+        var requestingNodeCount: UInt32 = 0
         /// The client's connections on other nodes, as last reported.
-        var remoteCount = 0
+        var remoteConnectionCount = 0
         /// The limit applied to the client's latest connection.
         var limit: UInt32 = 0
         /// Whether the client is listed in `reportedClientKeys`, for reporting to other nodes.
         var isReported = false
 
         /// Whether the entry holds no state and can be removed.
-        var isRemovable: Bool { self.localCount == 0 && self.remoteCount == 0 && !self.isReported }
+        var isRemovable: Bool { self.localConnectionCount == 0 && self.remoteConnectionCount == 0 && !self.isReported }
 
         /// Whether the client has reached half of this node's share of the limit.
         func reachesReportThreshold(_ nodeCount: Int) -> Bool {
-            nodeCount > 1 && Int(self.localCount) * 2 * nodeCount >= Int(self.limit)
+            nodeCount > 1 && Int(self.localConnectionCount) * 2 * nodeCount >= Int(self.limit)
         }
 
         /// Whether the client must be reported to other nodes.
         func needsReport(_ nodeCount: Int) -> Bool {
-            self.localCount > 0 && (self.requesterCount > 0 || self.reachesReportThreshold(nodeCount))
+            self.localConnectionCount > 0 && (self.requestingNodeCount > 0 || self.reachesReportThreshold(nodeCount))
         }
 
         /// Counts a connection unless the limit is reached.
         mutating func acquire(limit: Int) -> Bool {
-            guard Int(self.localCount) + self.remoteCount < limit else { return false }
-            self.localCount += 1
+            guard Int(self.localConnectionCount) + self.remoteConnectionCount < limit else { return false }
+            self.localConnectionCount += 1
             self.limit = UInt32(clamping: limit)
             return true
         }
@@ -48,7 +48,7 @@ struct ClientCountShard: Sendable {
     /// The hashes of the clients whose connection counts are sent to other nodes.
     ///
     /// Some may be stale.
-    private var reportedKeys: [UInt64] = []
+    private var reportedClientKeys: [UInt64] = []
 
     var count: Int { self.clients.count }
 
@@ -60,11 +60,11 @@ struct ClientCountShard: Sendable {
     }
 
     mutating func release(_ key: UInt64) {
-        guard let index = self.clients.index(forKey: key), self.clients.values[index].localCount > 0 else {
+        guard let index = self.clients.index(forKey: key), self.clients.values[index].localConnectionCount > 0 else {
             assertionFailure("client connection count underflow")
             return
         }
-        self.clients.values[index].localCount -= 1
+        self.clients.values[index].localConnectionCount -= 1
         self.removeIfUnused(index)
     }
 
@@ -76,28 +76,32 @@ struct ClientCountShard: Sendable {
 
     private mutating func scheduleReport(_ key: UInt64, _ nodeCount: Int) {
         guard let index = self.clients.index(forKey: key) else { return }
-        if self.clients.values[index].startReportingIfNeeded(nodeCount) { self.reportedKeys.append(key) }
+        if self.clients.values[index].startReportingIfNeeded(nodeCount) { self.reportedClientKeys.append(key) }
     }
 
     // MARK: Other nodes
 
     /// Finds the clients that need reporting after the node count changes.
-    mutating func reevaluate(nodeCount: Int) {
+    mutating func rescheduleReports(nodeCount: Int) {
         for key in Array(self.clients.keys) { self.scheduleReport(key, nodeCount) }
     }
 
     /// Appends the current reports and drops clients that no longer need one.
     mutating func collectReports(_ reports: inout [ClientConnectionCounts.Report], nodeCount: Int) {
-        guard !self.reportedKeys.isEmpty else { return }
-        let keys = self.reportedKeys
-        self.reportedKeys.removeAll(keepingCapacity: true)
+        guard !self.reportedClientKeys.isEmpty else { return }
+        let keys = self.reportedClientKeys
+        self.reportedClientKeys.removeAll(keepingCapacity: true)
         for key in keys {
             guard let index = self.clients.index(forKey: key) else { continue }
             let client = self.clients.values[index]
             if client.needsReport(nodeCount) {
-                self.reportedKeys.append(key)
+                self.reportedClientKeys.append(key)
                 reports.append(
-                    .init(key: key, count: client.localCount, requestsCounts: client.reachesReportThreshold(nodeCount))
+                    .init(
+                        key: key,
+                        count: client.localConnectionCount,
+                        requestsCounts: client.reachesReportThreshold(nodeCount)
+                    )
                 )
             } else {
                 self.clients.values[index].isReported = false
@@ -107,16 +111,16 @@ struct ClientCountShard: Sendable {
     }
 
     /// Replaces another node's report for a client; nil means no report.
-    mutating func replace(
+    mutating func replaceRemoteReport(
         _ old: ClientConnectionCounts.Report?,
         by new: ClientConnectionCounts.Report?,
         of key: UInt64,
         nodeCount: Int
     ) {
         var client = self.clients[key] ?? Client()
-        client.remoteCount += Int(new?.count ?? 0) - Int(old?.count ?? 0)
-        if new?.requestsCounts == true { client.requesterCount += 1 }
-        if old?.requestsCounts == true { client.requesterCount -= 1 }
+        client.remoteConnectionCount += Int(new?.count ?? 0) - Int(old?.count ?? 0)
+        if new?.requestsCounts == true { client.requestingNodeCount += 1 }
+        if old?.requestsCounts == true { client.requestingNodeCount -= 1 }
         self.clients[key] = client.isRemovable ? nil : client
         self.scheduleReport(key, nodeCount)
     }

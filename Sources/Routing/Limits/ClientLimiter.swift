@@ -15,40 +15,40 @@ package enum LimitOutcome: Sendable {
 /// The `client_limit` of one listener or route.
 package final class ClientLimiter: Sendable {
     private let limit: Int
-    let key: LimitKey
+    let limitKey: LimitKey
     private let exemptAddresses: AddressSet
     /// The hash seed that keeps this limit's counters apart from those of other limits.
     ///
     /// It is equal on all nodes and independent of the limit's value, so counts survive a reload.
-    private let seed: UInt64
-    private let counts: ClientConnectionCounts
+    private let hashSeed: UInt64
+    private let connectionCounts: ClientConnectionCounts
 
     /// Creates a limiter.
     ///
     /// `owner` identifies the listener or route.
-    init(_ limit: ClientLimit, owner: String, counts: ClientConnectionCounts) {
+    init(_ limit: ClientLimit, owner: String, connectionCounts: ClientConnectionCounts) {
         self.limit = limit.connections
-        self.key = LimitKey(limit.key)
+        self.limitKey = LimitKey(limit.key)
         self.exemptAddresses = AddressSet(limit.except)
-        self.seed = XXH64.hash("at a time \(owner)")
-        self.counts = counts
+        self.hashSeed = XXH64.hash("at a time \(owner)")
+        self.connectionCounts = connectionCounts
     }
 
     /// Admits or rejects a request whose head was just parsed.
     package func admit(_ request: RequestView) -> LimitOutcome {
-        self.key.value(of: request).map { self.admit($0, of: request.client.address) } ?? .unlimited
+        self.limitKey.value(of: request).map { self.admit($0, of: request.client.address) } ?? .unlimited
     }
 
     /// Admits or rejects a TCP connection or UDP session by client address.
     func admit(_ address: IPAddress?) -> LimitOutcome {
-        self.admit(self.key.value(of: address), of: address)
+        self.admit(self.limitKey.value(of: address), of: address)
     }
 
     private func admit(_ client: UInt64, of address: IPAddress?) -> LimitOutcome {
         guard self.exemptAddresses.isEmpty || !self.exemptAddresses.contains(address) else { return .unlimited }
-        let key = WeightedSplit.mix(client ^ self.seed)
-        guard self.counts.acquire(key, limit: self.limit) else { return .rejected(.clientLimit) }
-        return .counted(ClientConnectionSlot(key: key, in: self.counts))
+        let key = WeightedSplit.remixHashKey(client ^ self.hashSeed)
+        guard self.connectionCounts.acquire(key, limit: self.limit) else { return .rejected(.clientLimit) }
+        return .counted(ClientConnectionSlot(key: key, in: self.connectionCounts))
     }
 }
 
@@ -59,8 +59,8 @@ package final class L4ClientLimits: Sendable {
 
     /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
     package init?(_ listener: Listener, factory: LimiterFactory) {
-        self.rateLimiter = factory.make(listener.rateLimit)
-        self.clientLimiter = factory.make(listener.clientLimit)
+        self.rateLimiter = factory.makeLimiter(listener.rateLimit)
+        self.clientLimiter = factory.makeLimiter(listener.clientLimit)
         let isHTTP = listener.streams == nil && listener.sessions == nil
         if isHTTP || self.rateLimiter == nil && self.clientLimiter == nil { return nil }
     }

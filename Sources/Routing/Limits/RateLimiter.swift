@@ -7,17 +7,17 @@ import HTTPWire
 package final class RateLimiter: Sendable {
     private let bucket: TokenBucket
     /// The request attribute that selects a bucket, such as the client address.
-    let key: LimitKey
+    let limitKey: LimitKey
     /// The clients exempt from this limit.
     private let exemptAddresses: AddressSet
     /// The hash seed that keeps this limit's buckets apart from those of other limits.
     ///
     /// It is equal only on nodes with the same limit, since tokens of different limits are not comparable.
-    private let seed: UInt64
+    private let hashSeed: UInt64
     /// The seed for OPTIONS requests.
     ///
     /// They use separate buckets so that CORS preflights do not consume the actual request's tokens.
-    private let preflightSeed: UInt64
+    private let preflightHashSeed: UInt64
     private let table: TokenBucketTable
 
     /// Creates a limiter.
@@ -25,11 +25,11 @@ package final class RateLimiter: Sendable {
     /// `owner` identifies the listener or route.
     init(_ limit: RateLimit, owner: String, table: TokenBucketTable) {
         self.bucket = TokenBucket(limit)
-        self.key = LimitKey(limit.key)
+        self.limitKey = LimitKey(limit.key)
         self.exemptAddresses = AddressSet(limit.except)
         let period = limit.period.nanoseconds
-        self.seed = XXH64.hash("\(owner) \(limit.requests) \(period) \(limit.burst)")
-        self.preflightSeed = XXH64.hash("OPTIONS \(owner) \(limit.requests) \(period) \(limit.burst)")
+        self.hashSeed = XXH64.hash("\(owner) \(limit.requests) \(period) \(limit.burst)")
+        self.preflightHashSeed = XXH64.hash("OPTIONS \(owner) \(limit.requests) \(period) \(limit.burst)")
         self.table = table
     }
 
@@ -37,15 +37,15 @@ package final class RateLimiter: Sendable {
     ///
     /// Returns nil if the request is allowed; otherwise the nanoseconds until the next token.
     package func takeTokenOrDelay(for request: RequestView, now: UInt64) -> UInt64? {
-        guard !self.isExempt(request.client.address), let key = self.key.value(of: request) else { return nil }
-        let seed = request.parser.request.method == .options ? self.preflightSeed : self.seed
-        return self.table.take(from: self.bucket, key: WeightedSplit.mix(key ^ seed), now: now)
+        guard !self.isExempt(request.client.address), let key = self.limitKey.value(of: request) else { return nil }
+        let seed = request.parser.request.method == .options ? self.preflightHashSeed : self.hashSeed
+        return self.table.take(from: self.bucket, key: WeightedSplit.remixHashKey(key ^ seed), now: now)
     }
 
     /// Takes a token for a TCP connection or UDP session, by client address.
     func takeTokenOrDelay(for address: IPAddress?, now: UInt64) -> UInt64? {
         guard !self.isExempt(address) else { return nil }
-        let key = WeightedSplit.mix(self.key.value(of: address) ^ self.seed)
+        let key = WeightedSplit.remixHashKey(self.limitKey.value(of: address) ^ self.hashSeed)
         return self.table.take(from: self.bucket, key: key, now: now)
     }
 
@@ -58,40 +58,40 @@ package final class RateLimiter: Sendable {
 package struct LimiterFactory: Sendable {
     private let listener: String
     private let table: TokenBucketTable
-    private let clients: ClientConnectionCounts
+    private let connectionCounts: ClientConnectionCounts
     package let bans: ListenerBans?
 
     /// Creates a factory for the named listener, whose state lives in the given tables.
     package init(
         listener: String,
         table: TokenBucketTable,
-        clients: ClientConnectionCounts = ClientConnectionCounts(),
+        connectionCounts: ClientConnectionCounts = ClientConnectionCounts(),
         bans: ListenerBans? = nil
     ) {
         self.bans = bans
         self.listener = listener
         self.table = table
-        self.clients = clients
+        self.connectionCounts = connectionCounts
     }
 
     /// The limits of the listener, or of the named route, in evaluation order.
     package func limits(_ rate: RateLimit?, _ clients: ClientLimit?, bans: [BanRule] = [], route: String? = nil)
         -> [RequestLimit]
     {
-        let rate = self.make(rate, route: route).map(RequestLimit.rate)
-        let clients = self.make(clients, route: route).map(RequestLimit.clients)
+        let rate = self.makeLimiter(rate, route: route).map(RequestLimit.rate)
+        let clients = self.makeLimiter(clients, route: route).map(RequestLimit.clients)
         // Bans come first because they count the other limits' rejections.
         return (self.bans?.limits(bans, owner: self.ownerName(route)) ?? []) + [rate, clients].compactMap(\.self)
     }
 
     /// The rate limiter of the listener or the named route, if one is configured.
-    package func make(_ limit: RateLimit?, route: String? = nil) -> RateLimiter? {
+    package func makeLimiter(_ limit: RateLimit?, route: String? = nil) -> RateLimiter? {
         limit.map { RateLimiter($0, owner: self.ownerName(route), table: self.table) }
     }
 
     /// The concurrency limiter of the listener or the named route, if one is configured.
-    package func make(_ limit: ClientLimit?, route: String? = nil) -> ClientLimiter? {
-        limit.map { ClientLimiter($0, owner: self.ownerName(route), counts: self.clients) }
+    package func makeLimiter(_ limit: ClientLimit?, route: String? = nil) -> ClientLimiter? {
+        limit.map { ClientLimiter($0, owner: self.ownerName(route), connectionCounts: self.connectionCounts) }
     }
 
     /// A unique name for the listener or route that a limit belongs to.

@@ -13,8 +13,8 @@ package enum RequestLimit: Sendable {
     package func dependsOn(_ names: HeaderNameSet, of request: RequestView) -> Bool {
         let key =
             switch self {
-            case .rate(let limiter): limiter.key
-            case .clients(let limiter): limiter.key
+            case .rate(let limiter): limiter.limitKey
+            case .clients(let limiter): limiter.limitKey
             case .ban(let rule): rule.key
             }
         return request.identityHeaders?.isRead(for: names) { _ = key.value(of: request) } == true

@@ -16,27 +16,27 @@ struct TokenBucket: Sendable, Equatable {
     private static let maxFillTime: UInt64 = 1 << 58
 
     /// The time to refill one token.
-    let interval: UInt64
+    let tokenRefillInterval: UInt64
     /// The time to refill an empty bucket.
     let fillTime: UInt64
 
     init(_ limit: RateLimit) {
-        self.interval = max(1, limit.period.nanoseconds / UInt64(limit.requests))
-        let (fillTime, overflow) = self.interval.multipliedReportingOverflow(by: UInt64(limit.burst))
+        self.tokenRefillInterval = max(1, limit.period.nanoseconds / UInt64(limit.requests))
+        let (fillTime, overflow) = self.tokenRefillInterval.multipliedReportingOverflow(by: UInt64(limit.burst))
         self.fillTime = overflow ? Self.maxFillTime : min(fillTime, Self.maxFillTime)
     }
 
     /// Creates a bucket of `count` tokens that refills in one minute.
     init(perMinute count: UInt64) {
-        self.interval = max(1, 60_000_000_000 / count)
-        self.fillTime = self.interval * count
+        self.tokenRefillInterval = max(1, 60_000_000_000 / count)
+        self.fillTime = self.tokenRefillInterval * count
     }
 
     /// Takes a token.
     ///
     /// A `fullAt` in the past means that the bucket is full.
     func take(fullAt: UInt64, now: UInt64) -> Result {
-        let next = max(fullAt, now) + self.interval
+        let next = max(fullAt, now) + self.tokenRefillInterval
         guard next - now > self.fillTime else { return .taken(fullAt: next) }
         return .empty(wait: next - now - self.fillTime)
     }

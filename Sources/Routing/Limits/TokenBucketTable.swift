@@ -9,34 +9,34 @@ import Synchronization
 /// Races during eviction are benign: they give away one token, or create a duplicate bucket that is soon evicted.
 package final class TokenBucketTable: Sendable {
     /// The set associativity: the number of keys that fit in a cache line.
-    private static let ways = 8
+    private static let entriesPerSet = 8
     /// The cap on the refill time that a member's report can cause: one week, in nanoseconds.
     private static let maxRefillTime: UInt64 = 7 * 86_400 * 1_000_000_000
 
-    private let sets: Int
+    private let setCount: Int
     /// A secret mixed into the set index, so that clients cannot craft keys that evict others.
     private let salt: UInt64
     /// Each entry's bucket key; 0 if the entry is free.
-    private nonisolated(unsafe) let keys: UnsafeMutablePointer<Atomic<UInt64>>
+    private nonisolated(unsafe) let bucketKeys: UnsafeMutablePointer<Atomic<UInt64>>
     /// The time at which each entry's bucket will be full.
     private nonisolated(unsafe) let fullAt: UnsafeMutablePointer<Atomic<UInt64>>
     /// Each entry's consumption not yet reported to other nodes, as refill time in nanoseconds.
     private nonisolated(unsafe) let unreportedUsage: UnsafeMutablePointer<Atomic<UInt64>>
-    private let hasUnreported = Atomic<Bool>(false)
+    private let hasUnreportedUsage = Atomic<Bool>(false)
 
     /// Creates a table of `sets` × 8 buckets.
     ///
     /// The default of 131,072 buckets uses at most 3 MiB.
-    package init(sets: Int = 16_384, salt: UInt64 = 0) {
-        self.sets = sets
+    package init(setCount: Int = 16_384, salt: UInt64 = 0) {
+        self.setCount = setCount
         self.salt = salt
-        self.keys = Self.allocateZeroed(sets * Self.ways)
-        self.fullAt = Self.allocateZeroed(sets * Self.ways)
-        self.unreportedUsage = Self.allocateZeroed(sets * Self.ways)
+        self.bucketKeys = Self.allocateZeroed(setCount * Self.entriesPerSet)
+        self.fullAt = Self.allocateZeroed(setCount * Self.entriesPerSet)
+        self.unreportedUsage = Self.allocateZeroed(setCount * Self.entriesPerSet)
     }
 
     deinit {
-        for column in [self.keys, self.fullAt, self.unreportedUsage] { free(UnsafeMutableRawPointer(column)) }
+        for column in [self.bucketKeys, self.fullAt, self.unreportedUsage] { free(UnsafeMutableRawPointer(column)) }
     }
 
     /// Allocates zeroed memory.
@@ -70,9 +70,9 @@ package final class TokenBucketTable: Sendable {
                     ordering: .relaxed
                 )
                 if isDone {
-                    (self.unreportedUsage + entry).pointee.wrappingAdd(bucket.interval, ordering: .relaxed)
-                    if !self.hasUnreported.load(ordering: .relaxed) {
-                        self.hasUnreported.store(true, ordering: .relaxed)
+                    (self.unreportedUsage + entry).pointee.wrappingAdd(bucket.tokenRefillInterval, ordering: .relaxed)
+                    if !self.hasUnreportedUsage.load(ordering: .relaxed) {
+                        self.hasUnreportedUsage.store(true, ordering: .relaxed)
                     }
                     return nil
                 }
@@ -84,7 +84,7 @@ package final class TokenBucketTable: Sendable {
     // MARK: Other nodes
 
     /// Deducts tokens consumed on another node, given as their refill time.
-    package func charge(_ nanoseconds: UInt64, key: UInt64, now: UInt64) {
+    package func chargeRemoteUsage(_ nanoseconds: UInt64, key: UInt64, now: UInt64) {
         let entry = self.entryIndex(of: key, now: now)
         var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
         while true {
@@ -106,11 +106,11 @@ package final class TokenBucketTable: Sendable {
     ///   - count: The maximum number of buckets. The most used are returned; the rest wait for a later call.
     ///   - now: The current time.
     /// - Returns: Each key with the refill time of its consumed tokens.
-    package func takeUnreported(atMost count: Int, now: UInt64) -> [(key: UInt64, nanoseconds: UInt64)] {
-        guard self.hasUnreported.exchange(false, ordering: .relaxed) else { return [] }
+    package func takeUnreportedUsage(atMost count: Int, now: UInt64) -> [(key: UInt64, nanoseconds: UInt64)] {
+        guard self.hasUnreportedUsage.exchange(false, ordering: .relaxed) else { return [] }
         // Sorted by ascending consumption.
         var chosen: [(entry: Int, taken: UInt64)] = []
-        for entry in 0..<self.sets * Self.ways {
+        for entry in 0..<self.setCount * Self.entriesPerSet {
             let taken = (self.unreportedUsage + entry).pointee.load(ordering: .relaxed)
             guard taken > 0 else { continue }
             guard (self.fullAt + entry).pointee.load(ordering: .relaxed) > now else {
@@ -118,7 +118,7 @@ package final class TokenBucketTable: Sendable {
                 continue
             }
             if chosen.count == count {
-                self.hasUnreported.store(true, ordering: .relaxed)
+                self.hasUnreportedUsage.store(true, ordering: .relaxed)
                 guard let least = chosen.first, least.taken < taken else { continue }
                 chosen.removeFirst()
             }
@@ -126,7 +126,7 @@ package final class TokenBucketTable: Sendable {
         }
         return chosen.map { entry, _ in
             let taken = (self.unreportedUsage + entry).pointee.exchange(0, ordering: .relaxed)
-            return ((self.keys + entry).pointee.load(ordering: .relaxed), taken)
+            return ((self.bucketKeys + entry).pointee.load(ordering: .relaxed), taken)
         }
     }
 
@@ -135,13 +135,13 @@ package final class TokenBucketTable: Sendable {
     /// Finds or allocates the entry for a key.
     private func entryIndex(of key: UInt64, now: UInt64) -> Int {
         let key = max(1, key)
-        let first = Int(WeightedSplit.mix(key ^ self.salt) % UInt64(self.sets)) * Self.ways
+        let first = Int(WeightedSplit.remixHashKey(key ^ self.salt) % UInt64(self.setCount)) * Self.entriesPerSet
         while true {
-            for entry in first..<first + Self.ways
-            where (self.keys + entry).pointee.load(ordering: .relaxed) == key { return entry }
+            for entry in first..<first + Self.entriesPerSet
+            where (self.bucketKeys + entry).pointee.load(ordering: .relaxed) == key { return entry }
             let taken = self.evictionCandidate(from: first)
-            let owner = (self.keys + taken).pointee.load(ordering: .relaxed)
-            let (isMine, _) = (self.keys + taken).pointee.compareExchange(
+            let owner = (self.bucketKeys + taken).pointee.load(ordering: .relaxed)
+            let (isMine, _) = (self.bucketKeys + taken).pointee.compareExchange(
                 expected: owner,
                 desired: key,
                 ordering: .relaxed
@@ -161,7 +161,7 @@ package final class TokenBucketTable: Sendable {
     /// The entry in a set whose bucket will be full soonest.
     private func evictionCandidate(from first: Int) -> Int {
         var (best, bestTime) = (first, UInt64.max)
-        for entry in first..<first + Self.ways {
+        for entry in first..<first + Self.entriesPerSet {
             let time = (self.fullAt + entry).pointee.load(ordering: .relaxed)
             if time < bestTime { (best, bestTime) = (entry, time) }
         }

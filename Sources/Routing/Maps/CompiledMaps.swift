@@ -3,18 +3,18 @@ package import ApusConfiguration
 /// A map and its tables, compiled for request lookups.
 package struct CompiledMap: Sendable {
     let name: String
-    private let key: CompiledTemplate
+    private let keyTemplate: CompiledTemplate
     private let tables: [MapTable]
-    fileprivate let fallback: MapValue
+    fileprivate let defaultValue: MapValue
 
     /// Creates a map from its tables, in configuration order.
     package init?(_ map: ValueMap, tables: [MapTable]) {
         // Validation guarantees that the key contains a variable.
         guard let key = CompiledTemplate(map.key, for: .text) else { return nil }
         self.name = map.name
-        self.key = key
+        self.keyTemplate = key
         self.tables = tables
-        self.fallback = MapValue(map.fallback.utf8)
+        self.defaultValue = MapValue(map.fallback.utf8)
     }
 
     fileprivate struct LookupResult {
@@ -24,20 +24,20 @@ package struct CompiledMap: Sendable {
     }
 
     /// Whether lookups are expensive enough to cache.
-    fileprivate var isExpensive: Bool { self.tables.contains(where: \.isExpensive) }
+    fileprivate var hasRegexTables: Bool { self.tables.contains(where: \.usesRegexes) }
     /// A counter that changes whenever lookup results may have changed.
     fileprivate var version: Int { self.tables.reduce(0) { $0 + $1.version } }
 
-    fileprivate func key(of values: TemplateValues) -> [UInt8] {
+    fileprivate func keyTemplate(of values: TemplateValues) -> [UInt8] {
         var key: [UInt8] = []
-        self.key.write(values.forMapKey, to: &key)
+        self.keyTemplate.write(values.valuesForMapLookup, to: &key)
         return key
     }
 
     /// The groups that a regex map entry captured from the lookup key, if any.
     fileprivate func captures(of found: LookupResult, in key: [UInt8], _ values: TemplateValues) -> RegexCaptures? {
         guard !found.groups.isEmpty else { return nil }
-        var text = self.key.normalized(values.forMapKey)
+        var text = self.keyTemplate.normalized(values.valuesForMapLookup)
         // The key can differ on re-expansion: a nested map yields its default once the budget is exhausted.
         if text.bytes != key {
             text = NormalizedText()
@@ -56,7 +56,7 @@ package struct CompiledMap: Sendable {
                 case .overBudget: return nil
                 }
             }
-            return LookupResult(value: self.fallback)
+            return LookupResult(value: self.defaultValue)
         }
     }
 }
@@ -102,7 +102,7 @@ package final class MapEvaluator {
     {
         guard let map = self.maps[name] else { return false }
         let count = output.count
-        let key = map.key(of: values)
+        let key = map.keyTemplate(of: values)
         let found = self.find(in: map, key)
         switch found.value {
         case .text(let text): context.write(text, .reference, to: &output)
@@ -116,13 +116,13 @@ package final class MapEvaluator {
     ///
     /// If the budget is exceeded, records that in the budget and returns the default.
     private func find(in map: CompiledMap, _ key: [UInt8]) -> CompiledMap.LookupResult {
-        let version = map.isExpensive ? map.version : nil
+        let version = map.hasRegexTables ? map.version : nil
         if let version, let last = self.cachedLookups[map.name], last.version == version, last.key == key {
             return last.found
         }
         guard let found = map.find(key, self.budget) else {
             self.budget.isHeadMatchAborted = true
-            return CompiledMap.LookupResult(value: map.fallback)
+            return CompiledMap.LookupResult(value: map.defaultValue)
         }
         if let version { self.cachedLookups[map.name] = CachedLookup(key: key, version: version, found: found) }
         return found

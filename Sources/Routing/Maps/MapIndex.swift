@@ -66,7 +66,7 @@ struct MapIndex: Sendable {
         case .networks:
             var networks = NetworkTable()
             for entry in entries { try networks.add(entry, value: number(of: entry.value)) }
-            networks.finish()
+            networks.prepareForLookups()
             self.storage = .networks(networks)
         case .regex:
             var regexes: [(RegularExpression, Int)] = []
@@ -94,7 +94,7 @@ struct MapIndex: Sendable {
     }
 
     func find(_ key: UnsafeRawBufferPointer, _ budget: MatchBudget) -> LookupResult {
-        guard budget.allows(steps: 1 + key.count / 16) else { return .overBudget }
+        guard budget.allows(stepsSinceClockCheck: 1 + key.count / 16) else { return .overBudget }
         switch self.storage {
         case .exact(let table):
             return self.lookupResult(
@@ -151,7 +151,7 @@ struct MapIndex: Sendable {
         _ budget: MatchBudget
     ) -> Int? {
         for length in lengths where length <= key.count {
-            guard budget.allows(steps: 1 + length / 16) else { return nil }
+            guard budget.allows(stepsSinceClockCheck: 1 + length / 16) else { return nil }
             if let value = table.value(of: UnsafeRawBufferPointer(rebasing: key[..<length])) { return value }
         }
         return nil
@@ -190,7 +190,7 @@ struct NetworkTable: Sendable {
     /// Prepares for lookups.
     ///
     /// Call after adding all entries.
-    mutating func finish() { self.prefixLengths = Set(self.values.keys.map(\.prefix)).sorted(by: >) }
+    mutating func prepareForLookups() { self.prefixLengths = Set(self.values.keys.map(\.prefix)).sorted(by: >) }
 
     /// The value of the most specific network that contains the address, if any.
     func value(of address: IPAddress) -> Int? {

@@ -5,7 +5,7 @@ import Synchronization
 /// One table of a map, defined inline or in a file that can be reloaded at any time.
 package final class MapTable: Sendable {
     /// The maximum file size, enough for a few million entries.
-    static let maxSize = 64 << 20
+    static let maxFileSize = 64 << 20
 
     private let kind: ValueMap.Kind
     private let ignoresCase: Bool
@@ -35,7 +35,7 @@ package final class MapTable: Sendable {
     }
 
     /// Whether lookups try regexes sequentially.
-    var isExpensive: Bool { self.kind == .regex }
+    var usesRegexes: Bool { self.kind == .regex }
     /// A counter that changes whenever the entries may have changed.
     var version: Int { self.reloadCount.load(ordering: .acquiring) }
 
@@ -75,12 +75,12 @@ package final class MapTable: Sendable {
         let path = file.path
         let content: FileContents
         do throws(FileReadError) {
-            content = try FileContents(path: path, maxSize: self.maxSize, isRegular: true)
+            content = try FileContents(path: path, maxSize: self.maxFileSize, isRegular: true)
         } catch {
             throw MapError("\(path): cannot be read: \(error.text)")
         }
-        guard content.bytes.count <= self.maxSize else {
-            throw MapError("\(path): is larger than \(self.maxSize >> 20) MiB; split it into several map files")
+        guard content.bytes.count <= self.maxFileSize else {
+            throw MapError("\(path): is larger than \(self.maxFileSize >> 20) MiB; split it into several map files")
         }
         do throws(MapError) {
             let entries = try MapFileParser.entries(of: content.bytes)

@@ -57,7 +57,9 @@ extension HashKeySource {
     /// The hash key of a client's address; 0 for a client without one.
     package static func clientKey(_ address: IPAddress?) -> UInt64 {
         guard let address else { return 0 }
-        if address.isIPv4 { return withUnsafeBytes(of: address.v4.bigEndian) { ClientKey.key(address: $0) } }
-        return withUnsafeBytes(of: (address.high.bigEndian, address.low.bigEndian)) { ClientKey.key(address: $0) }
+        if address.isIPv4 { return withUnsafeBytes(of: address.v4.bigEndian) { ClientAddressHash.key(address: $0) } }
+        return withUnsafeBytes(of: (address.high.bigEndian, address.low.bigEndian)) {
+            ClientAddressHash.key(address: $0)
+        }
     }
 }

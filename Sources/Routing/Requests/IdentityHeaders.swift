@@ -6,19 +6,19 @@ package final class IdentityHeaderLines: Sendable {
 
     package static let none = IdentityHeaderLines([])
 
-    package let all: [Line]
+    package let headers: [Line]
     /// The headers with normalized names, for matching.
-    fileprivate let values: [(name: HeaderNameSet, value: [UInt8])]
+    fileprivate let normalizedHeaders: [(name: HeaderNameSet, value: [UInt8])]
     /// The edits that add the headers to a request.
-    package let changes: HeaderEdits
+    package let headerEdits: HeaderEdits
     /// The identity header edits as ``RequestChanges``, for requests that their route does not otherwise change.
     package let requestChanges: RequestChanges
 
     package init(_ all: [Line]) {
-        self.all = all
-        self.values = all.map { (HeaderNameSet([$0.name]), $0.value) }
-        self.changes = HeaderEdits(nil, dropping: all.map(\.name), adding: all)
-        self.requestChanges = RequestChanges(nil, followedBy: self.changes)
+        self.headers = all
+        self.normalizedHeaders = all.map { (HeaderNameSet([$0.name]), $0.value) }
+        self.headerEdits = HeaderEdits(nil, dropping: all.map(\.name), adding: all)
+        self.requestChanges = RequestChanges(nil, followedBy: self.headerEdits)
     }
 }
 
@@ -33,7 +33,7 @@ package final class IdentityHeaders {
     package let lines: IdentityHeaderLines
     /// The header names whose reads ``isRead(for:by:)`` is currently detecting.
     private var watchedNames: HeaderNameSet?
-    private var wasRead = false
+    private var wasWatchedHeaderRead = false
 
     /// Creates the empty state before authentication.
     package init(_ names: HeaderNameSet) {
@@ -54,16 +54,16 @@ package final class IdentityHeaders {
 
     /// Whether any value of a header satisfies `predicate`; nil if it is not an identity header.
     func contains(_ name: UnsafeRawBufferPointer, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
-        if self.watchedNames?.contains(name) == true { self.wasRead = true }
+        if self.watchedNames?.contains(name) == true { self.wasWatchedHeaderRead = true }
         guard self.names.contains(name) else { return nil }
-        return self.lines.values.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(predicate) }
+        return self.lines.normalizedHeaders.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(predicate) }
     }
 
     /// Runs `body` and returns whether it read any of the named headers, which authentication has yet to set.
     func isRead(for names: HeaderNameSet, by body: () -> Void) -> Bool {
-        (self.watchedNames, self.wasRead) = (names, false)
+        (self.watchedNames, self.wasWatchedHeaderRead) = (names, false)
         body()
         self.watchedNames = nil
-        return self.wasRead
+        return self.wasWatchedHeaderRead
     }
 }

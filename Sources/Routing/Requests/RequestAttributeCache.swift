@@ -58,7 +58,7 @@ final class RequestAttributeCache {
         -> JSONScanner.LookupResult
     {
         if self.jsonValues.isEmpty {
-            self.jsonValues = JSONScanner.values(at: self.attributes.pointers, in: body, within: budget)
+            self.jsonValues = JSONScanner.values(at: self.attributes.jsonPointers, in: body, within: budget)
         }
         return self.jsonValues[attributeIndex]
     }
@@ -74,7 +74,7 @@ final class RequestAttributeCache {
     private func readCookies(_ request: RouteMatchContext) -> [UnsafeRawBufferPointer?] {
         var found = [UnsafeRawBufferPointer?](repeating: nil, count: self.attributes.cookies.count)
         let parser = request.parser
-        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
             let value = parser.header(index).value.slice(of: request.bytes)
             _ = request.chargeBudget(comparisons: value.count)
             var pairs = CookiePairs(value)
@@ -88,13 +88,13 @@ final class RequestAttributeCache {
     }
 
     private func readQuery(_ request: RouteMatchContext) -> [[Parameter]] {
-        var found = [[Parameter]](repeating: [], count: self.attributes.parameters.count)
+        var found = [[Parameter]](repeating: [], count: self.attributes.queryParameters.count)
         guard request.parser.request.hasQuery else { return found }
         let query = request.parser.request.query.slice(of: request.bytes)
         _ = request.chargeBudget(comparisons: query.count)
         var pairs = QueryPairs(query)
         while let pair = pairs.next() {
-            let attributeIndex = QueryEncoding.withDecoded(pair.name) { self.attributes.parameters.value(of: $0) }
+            let attributeIndex = QueryEncoding.withDecoded(pair.name) { self.attributes.queryParameters.value(of: $0) }
             if let attributeIndex { found[attributeIndex].append(Parameter(pair.value)) }
         }
         return found

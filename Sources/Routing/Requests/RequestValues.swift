@@ -17,7 +17,7 @@ package enum RequestValues {
         parser: HeadParser,
         bytes: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer? {
-        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
             var pairs = CookiePairs(parser.header(index).value.slice(of: bytes))
             while let pair = pairs.next() {
                 if pair.hasName(name) { return self.unquoted(pair.value) }

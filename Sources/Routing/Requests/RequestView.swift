@@ -58,7 +58,7 @@ package struct RequestView {
         if client.requestedPort != 0 { return "\(client.requestedPort)" }
         if client.forwardedHostPort != 0 { return "\(client.forwardedHostPort)" }
         guard head.port.isEmpty else { return String(decoding: head.port.slice(of: self.bytes), as: UTF8.self) }
-        return "\(client.schemePort)"
+        return "\(client.defaultPortForScheme)"
     }
 
     /// The raw path.

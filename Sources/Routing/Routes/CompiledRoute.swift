@@ -39,7 +39,7 @@ final class CompiledRoute: @unchecked Sendable {
     /// Skips the route for TLS clients if true, and for plaintext clients if false.
     ///
     /// This prevents a redirect loop for clients that already use the target scheme.
-    let skippedWhenSecureIs: Bool?
+    let skippedClientTLSState: Bool?
     /// The client address condition; nil matches every client.
     @Boxed private(set) var clientCondition: ClientCondition?
     let path: PathMatcher
@@ -64,7 +64,7 @@ final class CompiledRoute: @unchecked Sendable {
     {
         self.target = target
         self.location = location
-        self.skippedWhenSecureIs = route.schemeOnlyRedirect.map { $0 == "https" }
+        self.skippedClientTLSState = route.schemeOnlyRedirect.map { $0 == "https" }
         self.bodyCondition = try route.match.body.map { try BodyCondition($0, &attributes) }
         self.clientCondition = route.match.client.map { ClientCondition($0) }
         self.path =
@@ -76,19 +76,27 @@ final class CompiledRoute: @unchecked Sendable {
             }
         self.methods = route.match.methods.map { Array($0.utf8) }
         self.valueConditions =
-            try route.match.headers.map { try Self.condition(.header(RequestHeaderLookup($0.name)), $0.value) }
-            + route.match.cookies.map { try Self.condition(.cookie(attributes.registerCookie($0.name)), $0.value) }
+            try route.match.headers.map {
+                try Self.compileValueCondition(.header(RequestHeaderLookup($0.name)), $0.value)
+            }
+            + route.match.cookies.map {
+                try Self.compileValueCondition(.cookie(attributes.registerCookie($0.name)), $0.value)
+            }
             + route.match.maps.compactMap { condition in
                 try CompiledTemplate("${map:\(condition.name)}", for: .text)
-                    .map { try Self.condition(.map($0), condition.value) }
+                    .map { try Self.compileValueCondition(.map($0), condition.value) }
             }
         self.poolSelector =
-            if case .named(let text, let pools) = route.target { DynamicPoolSelector(text, pools: pools) } else { nil }
+            if case .named(let text, let pools) = route.target {
+                DynamicPoolSelector(text, poolIndicesByName: pools)
+            } else { nil }
         self.identityHeaderNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
         self.queryConditions = try route.match.query.map { try QueryCondition($0, &attributes) }
     }
 
-    private static func condition(_ location: ValueCondition.Source, _ value: Route.Value) throws -> ValueCondition {
+    private static func compileValueCondition(_ location: ValueCondition.Source, _ value: Route.Value) throws
+        -> ValueCondition
+    {
         let matcher: ValueCondition.ValueMatcher =
             switch value {
             case .exact(let text): .exact(Array(text.utf8))
@@ -130,8 +138,9 @@ final class CompiledRoute: @unchecked Sendable {
 
     /// Whether the templated pool name resolves now, or might after authentication.
     private func canResolvePool(for request: RequestView) -> Bool {
-        guard let pool = self.poolSelector, pool.index(for: request) == nil else { return true }
-        return request.identityHeaders?.isRead(for: self.identityHeaderNames) { _ = pool.index(for: request) } == true
+        guard let pool = self.poolSelector, pool.poolIndex(for: request) == nil else { return true }
+        return request.identityHeaders?.isRead(for: self.identityHeaderNames) { _ = pool.poolIndex(for: request) }
+            == true
     }
 
     private func matchesPath(_ request: RouteMatchContext) -> Bool {

@@ -18,7 +18,7 @@ package final class CompiledRouteGroup: Sendable {
     let dependsOnPath: Bool
     /// The hosts of the routes that depend on the path; nil if such a route matches every host.
     private let pathDependentHosts: HostPatterns?
-    let bodyLimit: Int
+    let maxInspectedBodySize: Int
 
     /// Compiles the routes of the group at index `group`.
     ///
@@ -42,19 +42,19 @@ package final class CompiledRouteGroup: Sendable {
         (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributeIndex(attributes))
         self.modifiesResponses =
             actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.cors != nil }
-        self.bodyLimit = compiled.compactMap { $0.bodyCondition?.maxBodySize }.max() ?? 0
+        self.maxInspectedBodySize = compiled.compactMap { $0.bodyCondition?.maxBodySize }.max() ?? 0
         let hostLists = routes.filter { $0.dependsOnPath }.map(\.match.hosts)
         var routesByPattern: [[Int]] = []
         self.dependsOnPath = !hostLists.isEmpty
         self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatterns(hostLists, routes: &routesByPattern)
-        let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skippedWhenSecureIs == nil
+        let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skippedClientTLSState == nil
         self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
         self.routeIndex = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
     }
 
     /// Whether a route for this host depends on the path.
     func dependsOnPath(forHost host: UnsafeRawBufferPointer) -> Bool {
-        self.pathDependentHosts?.mostSpecificPattern(for: host) != HostPatterns.anyHost
+        self.pathDependentHosts?.mostSpecificPattern(for: host) != HostPatterns.anyHostPatternIndex
     }
 
     /// The first route that matches a request with the normalized `path`.
@@ -62,7 +62,7 @@ package final class CompiledRouteGroup: Sendable {
         -> RouteMatchResult
     {
         guard !self.routes.isEmpty else { return RouteMatchResult(target: .none) }
-        let pattern = self.routeIndex.pattern(for: request.parser.request.host.slice(of: request.bytes))
+        let pattern = self.routeIndex.hostPatternIndex(for: request.parser.request.host.slice(of: request.bytes))
         let routed = RouteMatchContext(request, path: path, body: body, budget: budget, attributes: self.attributes)
         return self.routeIndex.find(routed, under: pattern)
     }

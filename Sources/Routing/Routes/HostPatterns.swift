@@ -6,16 +6,16 @@ import ApusConfiguration
 /// routes, each pattern holds only its own and links to the next wider pattern.
 struct HostPatterns: Sendable {
     /// The pattern index of routes that have no host condition.
-    static let anyHost = 0
+    static let anyHostPatternIndex = 0
     /// The maximum length of a pattern's name, in bytes.
-    private static let maxName = 253
+    private static let maxHostNameLength = 253
 
     /// For each host pattern, the index of the next less specific pattern that has routes, if any.
-    private let widerPatterns: [Int?]
+    private let nextLessSpecificPatterns: [Int?]
     /// Pattern indices by exact host name.
-    private let exact: ByteStringTable
+    private let patternsByExactHost: ByteStringTable
     /// Pattern indices by the suffix after `*.`.
-    private let wildcards: ByteStringTable
+    private let patternsByWildcardSuffix: ByteStringTable
 
     /// Assigns an index to each pattern.
     ///
@@ -26,7 +26,7 @@ struct HostPatterns: Sendable {
         routes = [[]]
         var patterns: [Route.Host: Int] = [:]
         for (index, hosts) in hosts.enumerated() {
-            if hosts.isEmpty { routes[Self.anyHost].append(index) }
+            if hosts.isEmpty { routes[Self.anyHostPatternIndex].append(index) }
             for host in hosts {
                 if let pattern = patterns[host] {
                     if routes[pattern].last != index { routes[pattern].append(index) }
@@ -36,20 +36,21 @@ struct HostPatterns: Sendable {
                 }
             }
         }
-        var widerPatterns = [Int?](repeating: nil, count: routes.count)
+        var nextLessSpecificPatterns = [Int?](repeating: nil, count: routes.count)
         var exact: [[UInt8]: Int] = [:]
         var wildcards: [[UInt8]: Int] = [:]
         for (host, pattern) in patterns {
-            widerPatterns[pattern] =
-                Self.wildcard(above: host, patterns) ?? (routes[Self.anyHost].isEmpty ? nil : Self.anyHost)
+            nextLessSpecificPatterns[pattern] =
+                Self.wildcard(above: host, patterns)
+                ?? (routes[Self.anyHostPatternIndex].isEmpty ? nil : Self.anyHostPatternIndex)
             switch host {
             case .exact(let name): exact[Array(name.utf8)] = pattern
             case .wildcard(let suffix): wildcards[Array(suffix.utf8)] = pattern
             }
         }
-        self.widerPatterns = widerPatterns
-        self.exact = ByteStringTable(exact)
-        self.wildcards = ByteStringTable(wildcards)
+        self.nextLessSpecificPatterns = nextLessSpecificPatterns
+        self.patternsByExactHost = ByteStringTable(exact)
+        self.patternsByWildcardSuffix = ByteStringTable(wildcards)
     }
 
     /// The most specific wildcard that covers a pattern.
@@ -71,27 +72,30 @@ struct HostPatterns: Sendable {
         var next: Int? = pattern
         while let pattern = next {
             body(pattern)
-            next = self.widerPatterns[pattern]
+            next = self.nextLessSpecificPatterns[pattern]
         }
     }
 
-    /// The most specific pattern for a host: exact, then wildcard, then `anyHost`.
+    /// The most specific pattern for a host: exact, then wildcard, then `anyHostPatternIndex`.
     func mostSpecificPattern(for host: UnsafeRawBufferPointer) -> Int {
-        if host.isEmpty || self.exact.isEmpty && self.wildcards.isEmpty { return Self.anyHost }
+        if host.isEmpty || self.patternsByExactHost.isEmpty && self.patternsByWildcardSuffix.isEmpty {
+            return Self.anyHostPatternIndex
+        }
         return withUnsafeTemporaryAllocation(byteCount: host.count, alignment: 1) { name in
             for (index, byte) in host.enumerated() { name[index] = byte.lowercase }
             // Strip the trailing dot of a fully qualified name.
             let end = host.count > 1 && name[host.count - 1] == UInt8(ascii: ".") ? host.count - 1 : host.count
             let lower = UnsafeRawBufferPointer(rebasing: name[..<end])
-            if let pattern = self.exact.value(of: lower) { return pattern }
-            guard !self.wildcards.isEmpty else { return Self.anyHost }
+            if let pattern = self.patternsByExactHost.value(of: lower) { return pattern }
+            guard !self.patternsByWildcardSuffix.isEmpty else { return Self.anyHostPatternIndex }
             // Check only the end of an overlong host: no pattern is longer than a DNS name (RFC 1035 section 2.3.4),
             // but backends may still match its suffix.
-            for index in max(1, end - Self.maxName - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".") {
+            for index in max(1, end - Self.maxHostNameLength - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".")
+            {
                 let suffix = UnsafeRawBufferPointer(rebasing: lower[(index + 1)...])
-                if let pattern = self.wildcards.value(of: suffix) { return pattern }
+                if let pattern = self.patternsByWildcardSuffix.value(of: suffix) { return pattern }
             }
-            return Self.anyHost
+            return Self.anyHostPatternIndex
         }
     }
 }

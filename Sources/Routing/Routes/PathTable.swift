@@ -4,7 +4,7 @@
 /// routes without a path are tried sequentially.
 struct PathTable: Sendable {
     /// Maps paths to their candidate route lists in ``RouteIndexLists``.
-    final class Paths: Sendable {
+    final class PathLookupTables: Sendable {
         let exact: ByteStringTable
         /// Maps each path prefix, without its trailing slash, to its list of candidate routes.
         let prefixes: ByteStringTable
@@ -19,46 +19,46 @@ struct PathTable: Sendable {
     }
 
     /// With up to this many routes, a linear scan is faster than hashing.
-    private static let maxLinearScan = 8
+    private static let maxRoutesForLinearScan = 8
     /// The maximum number of path segments to index.
     ///
     /// Routes with deeper prefixes are tried sequentially.
-    private static let depthLimit = 64
+    private static let maxIndexedPathDepth = 64
 
     /// The index in ``RouteIndexLists`` of the routes that must be tried for every path.
-    let unindexedList: Int
-    /// The path index; nil if all routes are in `unindexedList`.
-    let paths: Paths?
+    let unindexedRouteList: Int
+    /// The path index; nil if all routes are in `unindexedRouteList`.
+    let paths: PathLookupTables?
     /// The maximum number of candidate route lists that one request path can select.
-    var maxList: Int { 1 + (self.paths.map { $0.maxDepth + 2 } ?? 0) }
+    var maxCandidateListCount: Int { 1 + (self.paths.map { $0.maxDepth + 2 } ?? 0) }
 
     /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.
     init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout RouteIndexLists) {
-        guard indices.count > Self.maxLinearScan else {
-            self.unindexedList = lists.add(indices)
+        guard indices.count > Self.maxRoutesForLinearScan else {
+            self.unindexedRouteList = lists.add(indices)
             self.paths = nil
             return
         }
-        var unindexedList: [Int] = []
+        var unindexedRouteList: [Int] = []
         var exact: [[UInt8]: [Int]] = [:]
         var prefixes: [[UInt8]: [Int]] = [:]
         var maxDepth = -1
         for index in indices {
             switch routes[index].path {
-            case .any, .regex: unindexedList.append(index)
+            case .any, .regex: unindexedRouteList.append(index)
             case .exact(let path): exact[path, default: []].append(index)
             case .prefix(let prefix):
                 let depth = prefix.count { $0 == UInt8(ascii: "/") }
-                guard depth <= Self.depthLimit else {
-                    unindexedList.append(index)
+                guard depth <= Self.maxIndexedPathDepth else {
+                    unindexedRouteList.append(index)
                     continue
                 }
                 prefixes[prefix, default: []].append(index)
                 maxDepth = max(maxDepth, depth)
             }
         }
-        self.unindexedList = lists.add(unindexedList)
-        self.paths = Paths(
+        self.unindexedRouteList = lists.add(unindexedRouteList)
+        self.paths = PathLookupTables(
             exact: ByteStringTable(exact.mapValues { lists.add($0) }),
             prefixes: ByteStringTable(prefixes.mapValues { lists.add($0) }),
             maxDepth: maxDepth

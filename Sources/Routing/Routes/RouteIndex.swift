@@ -9,7 +9,7 @@ struct RouteIndex: Sendable {
     private let pathTables: [PathTable]
     /// For each host pattern, the maximum number of candidate route lists per path, including those of less specific
     /// patterns.
-    private let maxList: [Int]
+    private let maxCandidateListCounts: [Int]
     private let routeLists: RouteIndexLists
 
     /// The number of entries: one per route and host, and one per route without a host.
@@ -23,9 +23,9 @@ struct RouteIndex: Sendable {
         let patterns = HostPatterns(hosts, routes: &indices)
         var routeLists = RouteIndexLists()
         let pathTables = indices.map { PathTable($0, of: routes, &routeLists) }
-        self.maxList = pathTables.indices.map { pattern in
+        self.maxCandidateListCounts = pathTables.indices.map { pattern in
             var count = 0
-            patterns.forEach(from: pattern) { count += pathTables[$0].maxList }
+            patterns.forEach(from: pattern) { count += pathTables[$0].maxCandidateListCount }
             return count
         }
         self.routes = routes
@@ -35,17 +35,20 @@ struct RouteIndex: Sendable {
     }
 
     /// The most specific pattern for a host, to pass to ``find(_:under:)``.
-    func pattern(for host: UnsafeRawBufferPointer) -> Int { self.hosts.mostSpecificPattern(for: host) }
+    func hostPatternIndex(for host: UnsafeRawBufferPointer) -> Int { self.hosts.mostSpecificPattern(for: host) }
 
     /// The first matching route among those of a host pattern and of all less specific patterns.
     func find(_ request: RouteMatchContext, under pattern: Int) -> RouteMatchResult {
-        withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.maxList[pattern]) {
+        withUnsafeTemporaryAllocation(
+            of: RouteIndexLists.MergeIterator.Cursor.self,
+            capacity: self.maxCandidateListCounts[pattern]
+        ) {
             memory in
             var walk = RouteIndexLists.MergeIterator(in: memory)
             self.addCandidateLists(for: request.path, under: pattern, to: &walk)
             while let index = walk.next(of: self.routeLists) {
                 let route = self.routes[index]
-                guard route.skippedWhenSecureIs != request.client.isSecure, route.matches(request) else { continue }
+                guard route.skippedClientTLSState != request.client.isSecure, route.matches(request) else { continue }
                 if let found = route.matchBody(request) { return found }
             }
             return RouteMatchResult(target: .none)
@@ -62,12 +65,12 @@ struct RouteIndex: Sendable {
     ) {
         var (hasExact, maxDepth) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in
-            walk.add(self.pathTables[pattern].unindexedList, of: self.routeLists)
+            walk.add(self.pathTables[pattern].unindexedRouteList, of: self.routeLists)
             guard let paths = self.pathTables[pattern].paths else { return }
             hasExact = hasExact || !paths.exact.isEmpty
             maxDepth = max(maxDepth, paths.maxDepth)
         }
-        func add(_ key: ByteStringTable.Key, _ table: (PathTable.Paths) -> ByteStringTable) {
+        func add(_ key: ByteStringTable.Key, _ table: (PathTable.PathLookupTables) -> ByteStringTable) {
             self.hosts.forEach(from: pattern) { pattern in
                 guard let list = self.pathTables[pattern].paths.flatMap({ table($0).value(of: key) }) else { return }
                 walk.add(list, of: self.routeLists)

@@ -26,7 +26,7 @@ struct RouteIndexLists: Sendable {
         /// One cursor per list; only the first ``count`` are initialized.
         private let cursors: UnsafeMutableBufferPointer<Cursor>
         private var count = 0
-        private var last = -1
+        private var lastRouteIndex = -1
 
         /// Creates an empty iterator.
         ///
@@ -49,12 +49,12 @@ struct RouteIndexLists: Sendable {
             for list in 0..<self.count {
                 var start = self.cursors[list].start
                 let end = self.cursors[list].end
-                while start < end, lists.indices[start] <= self.last { start += 1 }
+                while start < end, lists.indices[start] <= self.lastRouteIndex { start += 1 }
                 self.cursors[list].start = start
                 if start < end { next = min(next, lists.indices[start]) }
             }
             guard next < Int.max else { return nil }
-            self.last = next
+            self.lastRouteIndex = next
             return next
         }
     }

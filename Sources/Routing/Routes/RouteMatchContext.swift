@@ -47,7 +47,7 @@ struct RouteMatchContext {
     ///
     /// If it is exhausted, flags the request for rejection and returns false.
     func chargeBudget(comparisons count: Int) -> Bool {
-        if self.budget.allows(steps: count) { return true }
+        if self.budget.allows(stepsSinceClockCheck: count) { return true }
         self.budget.isHeadMatchAborted = true
         return false
     }

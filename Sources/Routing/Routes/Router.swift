@@ -20,14 +20,14 @@ package final class Router: Sendable {
     /// Whether a listener limit is keyed by path.
     private let hasPathKeyedLimit: Bool
     /// The maximum number of body bytes that any route reads.
-    package let bodyLimit: Int
+    package let maxInspectedBodySize: Int
 
     package init(groups: [CompiledRouteGroup], groupIndicesByBucket: [[Int]] = [], hasPathKeyedLimit: Bool) {
         (self.groups, self.groupIndicesByBucket, self.hasPathKeyedLimit) = (
             groups, groupIndicesByBucket, hasPathKeyedLimit
         )
         self.modifiesResponses = groups.contains { $0.modifiesResponses }
-        self.bodyLimit = groups.map(\.bodyLimit).max() ?? 0
+        self.maxInspectedBodySize = groups.map(\.maxInspectedBodySize).max() ?? 0
         self.dependsOnPath = hasPathKeyedLimit || groups.contains { $0.dependsOnPath }
         self.catchAllTarget = self.dependsOnPath ? nil : groups[0].catchAllTarget
     }
@@ -111,7 +111,7 @@ package final class Router: Sendable {
         guard self.dependsOnPath, !RequestPath.isNormalized(path), self.dependsOnPath(of: request) else {
             return find(path)
         }
-        if DotSegments.occur(in: path) { return RouteMatchResult(target: .hasDotSegments) }
+        if DotSegments.arePresent(in: path) { return RouteMatchResult(target: .hasDotSegments) }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { normalized in
             guard let length = RequestPath.writeNormalized(path, into: normalized) else {
                 return RouteMatchResult(target: .ambiguous)

@@ -29,7 +29,7 @@ package struct TCPRouter: Sendable {
     }
 
     /// Whether routing this client requires waiting for its ClientHello.
-    package func needsHello(of client: IPAddress?) -> Bool {
+    package func needsClientHello(of client: IPAddress?) -> Bool {
         guard self.inspectsClientHello else { return false }
         let first = self.routes.indices.first { self.clientConditions[$0]?.matches(client) != false }
         return first.map { self.routes[$0].needsClientHello } ?? false
@@ -49,7 +49,7 @@ package struct TCPRouter: Sendable {
                     self.routes[index].isSecure.map({ $0 == (hello != nil) }) != false
                 else { continue }
                 let wanted = self.routes[index].protocols
-                if wanted.isEmpty || hello?.protocols.contains(where: wanted.contains) == true {
+                if wanted.isEmpty || hello?.alpnProtocols.contains(where: wanted.contains) == true {
                     return self.routes[index].pool
                 }
             }

@@ -76,7 +76,7 @@ package enum EscapingContext: Sendable, Equatable {
         case .cookie:
             for byte in value {
                 if byte == UInt8(ascii: ";"), kind != .reference {
-                    Self.writeEscaped(byte, to: &output)
+                    Self.writePercentEncoded(byte, to: &output)
                 } else {
                     output.append(byte < 0x20 || byte == 0x7F ? 0x20 : byte)
                 }
@@ -100,7 +100,7 @@ package enum EscapingContext: Sendable, Equatable {
         for byte in value {
             defer { isFirst = false }
             if kind == .reference {
-                self.writeReference(byte, isFirst: isFirst, to: &output)
+                self.writeMapValueByte(byte, isFirst: isFirst, to: &output)
                 continue
             }
             // Many parsers read `//` as the start of a host. Inside a path it may be part of an object name.
@@ -112,11 +112,11 @@ package enum EscapingContext: Sendable, Equatable {
             // A raw path never contains `?`, but a map key may include more than the path.
             let isQuery = byte == UInt8(ascii: "?") && self == .path
             let mustEscape = isQuery || (isSecondSlash && kind == .query && !(self == .uri && isInPath))
-            if !mustEscape, Self.isUnescaped(byte, kind, isInPath: isInPath) {
+            if !mustEscape, Self.isURISafe(byte, kind, isInPath: isInPath) {
                 output.append(byte)
                 if isSlash { isInPath = true }
             } else {
-                Self.writeEscaped(byte, to: &output)
+                Self.writePercentEncoded(byte, to: &output)
             }
         }
     }
@@ -124,9 +124,9 @@ package enum EscapingContext: Sendable, Equatable {
     /// Appends a byte of a map value, escaping it only if URIs forbid it.
     ///
     /// Merges a double slash at the join.
-    private func writeReference(_ byte: UInt8, isFirst: Bool, to output: inout [UInt8]) {
+    private func writeMapValueByte(_ byte: UInt8, isFirst: Bool, to output: inout [UInt8]) {
         if isFirst, byte == UInt8(ascii: "/"), output.last == byte { return }
-        if (0x21...0x7E).contains(byte) { output.append(byte) } else { Self.writeEscaped(byte, to: &output) }
+        if (0x21...0x7E).contains(byte) { output.append(byte) } else { Self.writePercentEncoded(byte, to: &output) }
     }
 
     private static func writeQuery(_ byte: UInt8, _ kind: ValueEncoding, to output: inout [UInt8]) {
@@ -135,10 +135,10 @@ package enum EscapingContext: Sendable, Equatable {
             case (_, 0...0x20), (_, 0x7F...0xFF), (_, UInt8(ascii: "#")), (.path, UInt8(ascii: "&")),
                 (.path, UInt8(ascii: "+")):
                 false
-            case (.text, _): Self.isUnescaped(byte, .text, isInPath: true)
+            case (.text, _): Self.isURISafe(byte, .text, isInPath: true)
             default: true
             }
-        if isUnescaped { output.append(byte) } else { self.writeEscaped(byte, to: &output) }
+        if isUnescaped { output.append(byte) } else { self.writePercentEncoded(byte, to: &output) }
     }
 
     /// Whether the URI at the end of `text` has reached its path or query.
@@ -151,12 +151,12 @@ package enum EscapingContext: Sendable, Equatable {
         return !hasHost || text[first...].dropFirst(2).contains(where: ends.contains)
     }
 
-    private static func writeEscaped(_ byte: UInt8, to output: inout [UInt8]) {
+    private static func writePercentEncoded(_ byte: UInt8, to output: inout [UInt8]) {
         output.append(contentsOf: "%\(byte < 16 ? "0" : "")\(String(byte, radix: 16, uppercase: true))".utf8)
     }
 
     /// Whether a byte needs no escape in a URI (RFC 3986 section 2.3).
-    private static func isUnescaped(_ byte: UInt8, _ kind: ValueEncoding, isInPath: Bool) -> Bool {
+    private static func isURISafe(_ byte: UInt8, _ kind: ValueEncoding, isInPath: Bool) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
             UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: "_"),

@@ -30,7 +30,7 @@ package final class RouteTemplates: Sendable {
     /// Whether any template uses a capture group of the path regex.
     let usesCaptures: Bool
     /// The path regex, if a template needs its captures.
-    private let regex: RegularExpression?
+    private let pathRegex: RegularExpression?
     package let needsRequestID: Bool
 
     /// Compiles a route's templates; nil if it has no variables and no query rewrite.
@@ -55,9 +55,9 @@ package final class RouteTemplates: Sendable {
         all += [self.requestHeaders, self.responseHeaders].flatMap { $0?.templates ?? [] }
         self.usesCaptures = all.contains(where: \.usesCaptures)
         if self.usesCaptures, case .regex(let pattern) = route.match.path {
-            self.regex = try? RegularExpression.cached(pattern)
+            self.pathRegex = try? RegularExpression.cached(pattern)
         } else {
-            self.regex = nil
+            self.pathRegex = nil
         }
         self.needsRequestID = all.contains(where: \.needsRequestID)
         if all.isEmpty, self.query == nil { return nil }
@@ -67,7 +67,7 @@ package final class RouteTemplates: Sendable {
     ///
     /// `requestID` is used only if ``needsRequestID`` is true.
     package func expand(_ request: RequestView, requestID: String) -> Expansion {
-        let groups = self.regex.map { regex in
+        let groups = self.pathRegex.map { regex in
             let path = NormalizedText(path: request.path)
             return RegexCaptures(regex.captureRanges(path.bytes), in: path)
         }
@@ -95,7 +95,7 @@ package final class RouteTemplates: Sendable {
         if let template = self.path {
             let (text, pathQuery) = Self.splitQuery(of: template.render(values))
             if let pathQuery { query = query ?? self.appendingClientQuery(pathQuery, values.request) }
-            path = path.map { $0.with(text) }
+            path = path.map { $0.withReplacement(text) }
             guard let path, path.isUnambiguous else { return false }
         }
         switch self.route.target {
@@ -135,7 +135,7 @@ package final class RouteTemplates: Sendable {
             headers: self.requestHeaders?.changes(values) ?? HeaderEdits(self.route.requestHeaders),
             host: host,
             path: path.map { PathRewrite($0, match: self.route.match) },
-            prefix: self.route.strippedPrefix,
+            strippedPrefix: self.route.strippedPrefix,
             query: query
         )
     }
@@ -169,7 +169,7 @@ struct HeaderTemplates: Sendable {
         case template(name: [UInt8], CompiledTemplate)
     }
 
-    private let fixed: HeaderEdits
+    private let staticEdits: HeaderEdits
     private let lines: [Line]
 
     /// Compiles the edits; nil if no value contains a variable.
@@ -183,7 +183,7 @@ struct HeaderTemplates: Sendable {
             return .template(name: Array("\(line.name): ".utf8), template)
         }
         guard hasTemplates, let fixed = HeaderEdits(changes) else { return nil }
-        self.fixed = fixed
+        self.staticEdits = fixed
     }
 
     /// The templates that contain variables.
@@ -202,7 +202,7 @@ struct HeaderTemplates: Sendable {
                 expansion += [0x0D, 0x0A]
             }
         }
-        return HeaderEdits(self.fixed, lines: expansion)
+        return HeaderEdits(self.staticEdits, lines: expansion)
     }
 }
 
@@ -215,7 +215,7 @@ extension Route.PathChange {
     }
 
     /// A copy with a different replacement, given a leading slash if it lacks one.
-    fileprivate func with(_ text: String) -> Self {
+    fileprivate func withReplacement(_ text: String) -> Self {
         var path = text.hasPrefix("/") ? text : "/" + text
         guard case .prefix = self else { return .whole(path) }
         while path.utf8.count > 1, path.hasSuffix("/") { path.removeLast() }

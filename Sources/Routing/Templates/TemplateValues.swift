@@ -28,7 +28,7 @@ package struct TemplateValues {
     }
 
     /// A copy for expanding map keys: no captures, and the normalized path.
-    var forMapKey: Self {
+    var valuesForMapLookup: Self {
         var values = self
         values.captures = nil
         values.normalizesPath = true

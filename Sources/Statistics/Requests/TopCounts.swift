@@ -83,12 +83,12 @@ package struct TopTraffic: Packable, Sendable, Equatable {
 
 /// The ``TopTraffic`` of each of the last few minutes.
 package struct TopTrafficHistory: Packable, Sendable, Equatable {
-    package static let count = 5
+    package static let retainedMinuteCount = 5
     /// The maximum number of clients, paths or failures kept in each table per minute.
-    private static let maxKeys = 1_000
+    private static let maxEntriesPerTable = 1_000
 
     /// One entry per minute, newest first.
-    package private(set) var minutes = Array(repeating: TopTraffic(), count: Self.count)
+    package private(set) var minutes = Array(repeating: TopTraffic(), count: Self.retainedMinuteCount)
     /// The current minute since the Unix epoch.
     private var currentMinute: UInt64 = 0
 
@@ -97,16 +97,18 @@ package struct TopTrafficHistory: Packable, Sendable, Equatable {
     /// Adds traffic for a minute since the Unix epoch, and drops expired minutes.
     package mutating func add(_ traffic: TopTraffic, minute: UInt64) {
         // A clock that is set back begins a new minute, too.
-        let passed = Int(min(minute >= currentMinute ? minute - currentMinute : 1, UInt64(Self.count)))
+        let passed = Int(min(minute >= currentMinute ? minute - currentMinute : 1, UInt64(Self.retainedMinuteCount)))
         minutes = Array(repeating: TopTraffic(), count: passed) + minutes.dropLast(passed)
         currentMinute = minute
         minutes[0].add(traffic)
-        minutes[0].trim(Self.maxKeys)
+        minutes[0].trim(Self.maxEntriesPerTable)
     }
 
     /// Merges another node's per-minute top traffic into this history.
     package mutating func add(_ other: Self) {
-        for (index, minute) in other.minutes.prefix(Self.count).enumerated() { minutes[index].add(minute) }
+        for (index, minute) in other.minutes.prefix(Self.retainedMinuteCount).enumerated() {
+            minutes[index].add(minute)
+        }
     }
 
     /// Returns a copy with at most `limit` keys per table and minute.

@@ -83,7 +83,7 @@ struct BansCommand: ParsableCommand {
     var json = false
 
     func run() throws {
-        let path = AdminClient.bansPath(client: client, most: most)
+        let path = AdminClient.bansPath(client: client, maxCount: most)
         guard !json else {
             return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self))
         }

@@ -45,7 +45,7 @@ struct CheckCommand: AsyncParsableCommand {
         guard instance != nil || file.isPackaged else { return HostInfo { ports.conflict(at: $0, for: $1) } }
         let units = SocketUnits()
         var host = HostInfo(
-            instanceCount: instance ?? units.highestInstance,
+            instanceCount: instance ?? units.highestEnabledInstance,
             isInstanceCountDetected: instance == nil,
             sockets: units.sockets
         ) { ports.conflict(at: $0, for: $1) }
@@ -55,7 +55,7 @@ struct CheckCommand: AsyncParsableCommand {
 
     /// Rewrites nginx-style (`-t`, `-t -c FILE`) and HAProxy-style (`-c -f FILE`) arguments to `check`, and leaves
     /// others unchanged.
-    static func arguments(from written: [String]) -> [String] {
+    static func translateCompatibilityArguments(from written: [String]) -> [String] {
         if written.first == "check" { return written.filter { $0 != "-t" } }
         var files: [String] = []
         var isCheck = false

@@ -43,7 +43,7 @@ struct DashboardCommand: AsyncParsableCommand {
             throw ExitStatus.failed
         }
         Console.print(link)
-        let browser = noBrowser || !Console.isTerminal ? nil : Browser(opening: link)
+        let browser = noBrowser || !Console.isTerminal ? nil : BrowserLauncher(opening: link)
         while !Interrupt.isRequested { try await Task.sleep(for: .milliseconds(100)) }
         withExtendedLifetime(browser) {}
         await relay.stop()

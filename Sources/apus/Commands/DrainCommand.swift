@@ -81,7 +81,9 @@ struct DrainCommand: ParsableCommand {
                         sessions: backend.keepsSessions ? sessions.sessionCount(admin, now: now) : nil
                     )
                 }
-                if let progress, progress.isWaiting, lastPrinted == nil || Console.isTerminal, progress != lastPrinted {
+                if let progress, progress.hasRemainingWork, lastPrinted == nil || Console.isTerminal,
+                    progress != lastPrinted
+                {
                     Console.print("\(target): \(progress.statusLine(now: Int(WallClock.milliseconds / 1_000)))")
                     lastPrinted = progress
                 }
@@ -91,7 +93,7 @@ struct DrainCommand: ParsableCommand {
                     throw ExitStatus.failed
                 }
             }
-            usleep(DrainMonitor.pollMicroseconds)
+            usleep(DrainMonitor.pollIntervalMicroseconds)
         }
     }
 }

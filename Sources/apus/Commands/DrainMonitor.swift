@@ -26,11 +26,11 @@ struct DrainMonitor {
     /// The longer idle time required after a member rejoins, since it has yet to learn of the drain.
     static let rejoinSettleTime = Duration.seconds(3)
     /// The interval for polling the node.
-    static let pollMicroseconds: UInt32 = 200_000
+    static let pollIntervalMicroseconds: UInt32 = 200_000
 
     private var idleSince: Duration?
     private var requiredIdleTime = Self.settleTime
-    private var unreachableNames: [String] = []
+    private var unreachableMemberNames: [String] = []
 
     /// Processes one poll result.
     ///
@@ -54,9 +54,9 @@ struct DrainMonitor {
 
     /// Records the unreachable members, and returns whether any has rejoined since the last poll.
     private mutating func trackUnreachable(_ unreachable: UnreachableMembers) -> Bool {
-        let before = unreachableNames
-        unreachableNames = (unreachable.recentlyLost + unreachable.presumedGone).map { $0.name ?? "" }
-        guard before.contains(where: { !unreachableNames.contains($0) }) else { return false }
+        let before = unreachableMemberNames
+        unreachableMemberNames = (unreachable.recentlyLost + unreachable.presumedGone).map { $0.name ?? "" }
+        guard before.contains(where: { !unreachableMemberNames.contains($0) }) else { return false }
         requiredIdleTime = Self.rejoinSettleTime
         return true
     }

@@ -6,7 +6,7 @@ import Statistics
 struct DrainProgress: Equatable {
     /// Requests, connections and sessions in flight on all nodes.
     let inFlight: Int
-    private let keepsSessions: Bool
+    private let servesStickySessions: Bool
     /// The approximate number of recent clients with a sticky cookie, if known.
     private let sessions: Int?
     /// The deadline of the remaining sessions in Unix seconds, if any.
@@ -18,11 +18,11 @@ struct DrainProgress: Equatable {
     init(_ backend: BackendReport, sessions: Int? = nil) {
         self.sessions = backend.keepsSessions ? sessions : nil
         self.inFlight = max(backend.inFlight.local, backend.inFlight.cluster)
-        self.keepsSessions = backend.keepsSessions
-        self.sessionDeadline = backend.sessionsEnd
+        self.servesStickySessions = backend.keepsSessions
+        self.sessionDeadline = backend.sessionsClosedAt
     }
 
-    var isWaiting: Bool { self.inFlight > 0 || self.keepsSessions }
+    var hasRemainingWork: Bool { self.inFlight > 0 || self.servesStickySessions }
 
     /// Returns the progress line.
     ///
@@ -32,7 +32,7 @@ struct DrainProgress: Equatable {
             let rest = end > now ? " (in \(ReportFormatter.formatDuration(seconds: Double(end - now))))" : ""
             return "until \(Self.formatLocalTime(end)) at the latest\(rest)"
         }
-        guard self.keepsSessions else {
+        guard self.servesStickySessions else {
             let what =
                 "waiting for \(self.inFlight) \(self.inFlight == 1 ? "request or session" : "requests and sessions")"
             return [what, until].compactMap { $0 }.joined(separator: ", ")

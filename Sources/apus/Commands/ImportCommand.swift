@@ -38,12 +38,15 @@ struct ImportCommand: ParsableCommand {
             Console.printErrors(error.lines)
             throw ExitStatus.badConfiguration
         }
-        guard Console.printChecked(String(outcome.text.dropLast())) else { throw ExitStatus.failed }
-        Console.printErrors(outcome.remarks.reportLines + outcome.errors)
-        if !outcome.commands.isEmpty {
-            Console.printErrors(["run these commands on this host before using the configuration:"] + outcome.commands.map { "  \($0)" })
+        guard Console.printChecked(String(outcome.generatedYAML.dropLast())) else { throw ExitStatus.failed }
+        Console.printErrors(outcome.remarks.reportLines + outcome.validationErrors)
+        if !outcome.setupCommands.isEmpty {
+            Console.printErrors(
+                ["run these commands on this host before using the configuration:"]
+                    + outcome.setupCommands.map { "  \($0)" }
+            )
         }
-        if !outcome.errors.isEmpty { throw ExitStatus.badConfiguration }
+        if !outcome.validationErrors.isEmpty { throw ExitStatus.badConfiguration }
     }
 }
 

@@ -9,7 +9,7 @@ import Terminal
 /// `apus import ingress`: reports unsupported features in Ingresses, which need no conversion.
 enum IngressImport {
     /// The maximum file size, enough for all Ingresses of a large cluster.
-    private static let maxSize = 256 << 20
+    private static let maxFileSize = 256 << 20
 
     static func isFile(_ path: String) -> Bool { fileType(of: path) == S_IFREG }
 
@@ -23,9 +23,9 @@ enum IngressImport {
         guard !paths.isEmpty else { throw ValidationError("specify manifests or directories; - is standard input") }
         var review = IngressReview()
         var errors: [String] = []
-        for path in paths.flatMap({ fileType(of: $0) == S_IFDIR ? manifests(in: $0) : [$0] }) {
+        for path in paths.flatMap({ fileType(of: $0) == S_IFDIR ? manifestPaths(in: $0) : [$0] }) {
             do throws(FileReadError) {
-                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, maxSize: maxSize)
+                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, maxSize: maxFileSize)
                 errors += review.read(file.bytes, file: path)
             } catch {
                 errors.append("\(path): error: \(error.text)")
@@ -53,11 +53,11 @@ enum IngressImport {
         if refused > 0 { throw ExitStatus.failed }
     }
 
-    private static func manifests(in directory: String) -> [String] {
+    private static func manifestPaths(in directory: String) -> [String] {
         FileOperations.entryNames(in: directory).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
             let path = "\(directory)/\(name)"
             // Do not follow directory symlinks, which may form a cycle.
-            if fileType(of: path, followsLinks: false) == S_IFDIR { return manifests(in: path) }
+            if fileType(of: path, followsLinks: false) == S_IFDIR { return manifestPaths(in: path) }
             return [".yaml", ".yml", ".json"].contains(where: name.hasSuffix) ? [path] : []
         }
     }

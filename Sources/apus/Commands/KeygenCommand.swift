@@ -15,7 +15,7 @@ struct KeygenCommand: ParsableCommand {
     )
 
     func run() throws {
-        guard Console.printChecked(Self.newKey()) else {
+        guard Console.printChecked(Self.generateClusterKey()) else {
             let reason = String(cString: strerror(errno))
             Console.printError("error: cannot write the key: \(reason)")
             throw ExitCode.failure
@@ -23,7 +23,7 @@ struct KeygenCommand: ParsableCommand {
     }
 
     /// Generates a random key in key file format.
-    static func newKey() -> String {
+    static func generateClusterKey() -> String {
         // On Linux the system generator uses getrandom(2), which is cryptographically secure.
         var random = SystemRandomNumberGenerator()
         let key = (0..<4).flatMap { _ in withUnsafeBytes(of: random.next() as UInt64) { Array($0) } }

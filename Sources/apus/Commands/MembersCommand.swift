@@ -35,7 +35,7 @@ struct MembersCommand: ParsableCommand {
     }
 
     private func checkConnectivity() throws {
-        let (bytes, report) = try admin.withClient(timeout: Self.checkTimeout) { try $0.checkMembers() }
+        let (bytes, report) = try admin.withClient(timeout: Self.checkTimeout) { try $0.checkConnectivity() }
         if json {
             Console.write(String(decoding: bytes, as: UTF8.self))
         } else {

@@ -112,7 +112,7 @@ enum PasswordPrompt {
 
 /// A password file, which is replaced atomically so that readers never see a partial write.
 struct UsersFile {
-    private static let maxSize = 1 << 20
+    private static let maxFileSize = 1 << 20
     /// The group that the packaged node runs as, which has to read the file.
     private static let serviceGroup = "apus"
 
@@ -125,7 +125,7 @@ struct UsersFile {
         let real = HostEnvironment().identity(of: path)
         self.path = real
         do throws(FileReadError) {
-            let file = try FileContents(path: real, maxSize: Self.maxSize, isRegular: true)
+            let file = try FileContents(path: real, maxSize: Self.maxFileSize, isRegular: true)
             bytes = file.bytes
             status = file.status
         } catch {
@@ -133,7 +133,7 @@ struct UsersFile {
             bytes = []
             status = nil
         }
-        guard bytes.count <= Self.maxSize else {
+        guard bytes.count <= Self.maxFileSize else {
             throw PasswdFailure("\(path): exceeds the 1 MiB limit for password files")
         }
     }

@@ -34,7 +34,11 @@ struct PreparePodCommand: AsyncParsableCommand {
         }
         do {
             let namespace = String(decoding: file.bytes, as: UTF8.self).trimmed
-            let keys = try await server.clusterKeys(inSecret: secret, of: namespace, newKey: KeygenCommand.newKey())
+            let keys = try await server.clusterKeys(
+                inSecret: secret,
+                of: namespace,
+                newKey: KeygenCommand.generateClusterKey()
+            )
             let settings = try await server.zone(ofNode: node).map { "node: {zone: \"\($0)\"}\n" } ?? "{}\n"
             try FileOperations.replace("\(folder)/cluster.key", with: keys, isPrivate: true)
             try FileOperations.replace("\(folder)/pod.yaml", with: Array(settings.utf8))

@@ -41,7 +41,8 @@ struct RolloutCommand: ParsableCommand {
 
         func run() throws {
             let (options, bundle) = (
-                try Rollout.Options(watch: watch, requests: requests, note: note), try ConfigurationBundle.gather(file)
+                try Rollout.Options(watch: watch, requests: requests, note: note),
+                try ConfigurationBundle.loadOrExit(file)
             )
             let report = try admin.withClient(timeout: timeout) { try $0.rollOut(.bundle($0.send(bundle)), options) }
             guard try RolloutProgress(admin: admin).follow(report) == "done" else { throw ExitStatus.failed }
@@ -115,7 +116,7 @@ struct RolloutCommand: ParsableCommand {
         var file: String?
 
         func run() throws {
-            let files = try admin.withClient(timeout: timeout) { try $0.bundle(number) }.files
+            let files = try admin.withClient(timeout: timeout) { try $0.downloadBundle(number) }.files
             guard let shown = files.first(where: { file == nil || $0.path == file }) else {
                 Console.printError(
                     TextSanitizer.sanitize(
@@ -171,8 +172,8 @@ struct RolloutCommand: ParsableCommand {
                     + names
             }
             let both = try names.map { name -> [ConfigurationBundle.File] in
-                guard let number = Int(name) else { return try ConfigurationBundle.gather(name).files }
-                return number == 0 ? [] : try admin.withClient(timeout: timeout) { try $0.bundle(number) }.files
+                guard let number = Int(name) else { return try ConfigurationBundle.loadOrExit(name).files }
+                return number == 0 ? [] : try admin.withClient(timeout: timeout) { try $0.downloadBundle(number) }.files
             }
             // The main files are compared even if their names differ.
             let paths = Set(both.flatMap { $0.dropFirst().map(\.path) }).sorted()
@@ -191,7 +192,7 @@ struct RolloutCommand: ParsableCommand {
 
 extension ConfigurationBundle {
     /// Bundles a file and its dependencies, or prints the error and exits with 1.
-    fileprivate static func gather(_ path: String) throws -> Self {
+    fileprivate static func loadOrExit(_ path: String) throws -> Self {
         do throws(BundleError) {
             return try Self(path: path, in: HostEnvironment(maxSize: limits.size))
         } catch {

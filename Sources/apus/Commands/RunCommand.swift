@@ -36,7 +36,7 @@ struct RunCommand: AsyncParsableCommand {
         if let instance, let max = configuration.maxAdminInstance, instance > max {
             throw ValidationError("--instance \(instance) would move the port of admin or metrics beyond 65535")
         }
-        if let instance, let max = configuration.cluster?.maxInstance, instance > max {
+        if let instance, let max = configuration.cluster?.maxInstanceNumber, instance > max {
             throw ValidationError("--instance \(instance) would move the cluster's port beyond 65535")
         }
         try await Self.run(configuration, instance: instance, file: file, started: { clients.releaseSockets() })
@@ -62,10 +62,10 @@ struct RunCommand: AsyncParsableCommand {
             try ConfigurationFile.load(path: path, on: host, adding: part) { logger.warning("\($0)") }
         }
         for error in shared.restoreErrors { logger.error("\(error)") }
-        let containers = await Node.initialContainers(for: shared.initial, of: Node.containers)
+        let containers = await Node.initialContainers(for: shared.initialConfiguration, of: Node.containers)
         do {
             let node = try Node(
-                configuration: shared.initial,
+                configuration: shared.initialConfiguration,
                 instance: instance,
                 logger: logger,
                 adding: containers,

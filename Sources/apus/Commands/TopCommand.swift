@@ -39,8 +39,8 @@ struct TopCommand: ParsableCommand {
             try printSnapshots(first, source)
         } else {
             Interrupt.install()
-            Screen.enter()
-            defer { Screen.leave() }
+            Screen.enterFullScreen()
+            defer { Screen.leaveFullScreen() }
             try runLiveView(first, source)
         }
     }

@@ -20,9 +20,9 @@ struct UnreachableMembers: Equatable {
     /// Seconds to wait for a message from a member after a backend override.
     ///
     /// Failure detection identifies an unreachable member within this time.
-    private static let silenceTimeout = 10.0
+    private static let silenceTimeoutSeconds = 10.0
     /// The maximum number of members named in one message.
-    private static let maxNames = 5
+    private static let maxListedMembers = 5
 
     /// Recently lost members, which may still be serving with stale state.
     private(set) var recentlyLost: [Member] = []
@@ -66,7 +66,10 @@ struct UnreachableMembers: Equatable {
                     presumedGone.append(one)
                 }
             case .suspect: suspected.append(member.name)
-            case .alive: if Self.isSilent(member, of: members.count, since: seconds) { suspected.append(member.name) }
+            case .alive:
+                if Self.isPossiblyUnreachable(member, of: members.count, since: seconds) {
+                    suspected.append(member.name)
+                }
             case .left: break
             }
         }
@@ -82,8 +85,9 @@ struct UnreachableMembers: Equatable {
     }
 
     /// Whether a member still considered alive may have just been cut off.
-    private static func isSilent(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
-        guard let seconds, seconds < silenceTimeout, count <= maxFullMeshSize, !member.isLocal, !member.tcpOnly else {
+    private static func isPossiblyUnreachable(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
+        guard let seconds, seconds < silenceTimeoutSeconds, count <= maxFullMeshSize, !member.isLocal, !member.tcpOnly
+        else {
             return false
         }
         return member.ageSeconds.map { $0 > seconds } ?? true
@@ -97,7 +101,7 @@ struct UnreachableMembers: Equatable {
             lines.append("not notified: \(Self.describe(recentlyLost)). \(Self.remedy(recentlyLost))")
         }
         if !suspected.isEmpty {
-            let names = suspected.prefix(Self.maxNames).joined(separator: ", ")
+            let names = suspected.prefix(Self.maxListedMembers).joined(separator: ", ")
             lines.append("possibly not notified: \(names). No recent response; check apus members")
         }
         return lines + presumedGoneWarnings
@@ -118,13 +122,13 @@ struct UnreachableMembers: Equatable {
     }
 
     private static func describe(_ members: [Member]) -> String {
-        let shown = members.prefix(maxNames).map { member in
+        let shown = members.prefix(maxListedMembers).map { member in
             let time =
                 member.unreachableSeconds.map { ", unreachable for \(ReportFormatter.formatDuration(seconds: $0))" }
                 ?? ""
             return (member.name ?? "the other members in cluster.join") + time
         }
-        let more = members.count > maxNames ? ["and \(members.count - maxNames) more"] : []
+        let more = members.count > maxListedMembers ? ["and \(members.count - maxListedMembers) more"] : []
         return (shown + more).joined(separator: "; ")
     }
 

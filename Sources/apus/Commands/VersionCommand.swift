@@ -9,6 +9,6 @@ struct VersionCommand: ParsableCommand {
     func run() {
         Console.print("apus \(BuildInfo.version)")
         Console.print("Swift \(BuildInfo.swiftVersion)")
-        Console.print("build \(BuildInfo.build)")
+        Console.print("build \(BuildInfo.buildDescription)")
     }
 }

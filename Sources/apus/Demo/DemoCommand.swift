@@ -24,7 +24,7 @@ struct DemoCommand: ParsableCommand {
 
     func run() throws {
         do {
-            try Demo.run(seconds: seconds, clusterKey: KeygenCommand.newKey())
+            try Demo.run(seconds: seconds, clusterKey: KeygenCommand.generateClusterKey())
         } catch {
             // The error includes the failed process's multi-line log.
             Console.printErrors("apus: demo: \(error)".split(separator: "\n").map(String.init))

@@ -7,7 +7,7 @@ import Synchronization
 /// before it exits, and systemd soon starts another.
 final class BacklogRejector: Sendable {
     /// How long to wait for clients to start sending a request, in milliseconds.
-    private static let requestTimeout: CInt = 200
+    private static let requestTimeoutMilliseconds: CInt = 200
     /// The number of clients accepted per batch.
     private static let batchSize = 512
     /// Seconds after which an instance counts as serving instead of starting.
@@ -53,7 +53,7 @@ final class BacklogRejector: Sendable {
     func rejectAll() {
         defer { self.releaseSockets() }
         let sockets = self.sockets.withLock { $0 }
-        guard !sockets.isEmpty, !Self.areServedElsewhere(sockets) else { return }
+        guard !sockets.isEmpty, !Self.areServedByAnotherInstance(sockets) else { return }
         for socket in sockets {
             _ = fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) | O_NONBLOCK)
             while case let clients = Self.accept(from: socket), !clients.isEmpty { Self.respond(clients) }
@@ -70,7 +70,7 @@ final class BacklogRejector: Sendable {
     }
 
     private static func respond(_ clients: [CInt]) {
-        let end = ContinuousClock.now + .milliseconds(Int(Self.requestTimeout))
+        let end = ContinuousClock.now + .milliseconds(Int(Self.requestTimeoutMilliseconds))
         var waiting = clients.map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
         while !waiting.isEmpty {
             let rest = (end - .now) / .milliseconds(1)
@@ -91,13 +91,13 @@ final class BacklogRejector: Sendable {
     }
 
     /// Whether another instance that is past startup holds one of the sockets.
-    private static func areServedElsewhere(_ sockets: [CInt]) -> Bool {
+    private static func areServedByAnotherInstance(_ sockets: [CInt]) -> Bool {
         let own = Set(sockets.compactMap { HostEnvironment.readLink("/proc/self/fd/\($0)") })
         let uptime = Self.words(of: "/proc/uptime").first.flatMap { Double($0) } ?? 0
         return HostEnvironment().paths(matching: "/proc/[0-9]*/fd").contains { directory in
             let process = directory.dropLast("/fd".count)
             guard process != "/proc/\(getpid())", let number = Int(process.dropFirst("/proc/".count)),
-                HostEnvironment.isNode(number),
+                HostEnvironment.isApusProcess(number),
                 // The start time is the 20th field after the name, which is in parentheses and may contain spaces.
                 let start = Self.words(of: "\(process)/stat").dropFirst(21).first.flatMap({ Double($0) }),
                 uptime - start / Double(sysconf(CInt(_SC_CLK_TCK))) > Self.startupGraceSeconds

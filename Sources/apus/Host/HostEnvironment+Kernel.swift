@@ -15,7 +15,7 @@ extension HostEnvironment {
     }
 
     /// Whether a process runs Apus, possibly under this executable's custom name.
-    static func isNode(_ process: Int) -> Bool {
+    static func isApusProcess(_ process: Int) -> Bool {
         let name = self.procFileContents(of: "/proc/\(process)/comm")
         return name == "apus\n" || name == self.procFileContents(of: "/proc/self/comm")
     }

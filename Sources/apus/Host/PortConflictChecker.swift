@@ -15,16 +15,16 @@ struct PortConflictChecker {
         guard case .ip(let host, let port) = address else { return nil }
         if use == .systemd {
             // Skip listening processes that this user cannot inspect, since one of them may be systemd.
-            let others = PortHolder.all(of: port, isUDP: false).filter { $0.isVisible && !$0.isSystemd }
-            return others.first { !$0.isNodeUsing(self.file) }.map { self.problem($0.text) }
+            let others = PortHolder.all(of: port, isUDP: false).filter { $0.isPIDKnown && !$0.isSystemd }
+            return others.first { !$0.isNodeUsingConfiguration(self.file) }.map { self.portInUseProblem($0.text) }
         }
-        switch Self.bind(host, port, isUDP: use == .udp) {
+        switch Self.tryBind(host, port, isUDP: use == .udp) {
         case EADDRINUSE:
             let holders = PortHolder.all(of: port, isUDP: use == .udp)
-            guard let other = holders.first(where: { !$0.isNodeUsing(self.file) }) else {
-                return holders.isEmpty ? self.problem("another program") : nil
+            guard let other = holders.first(where: { !$0.isNodeUsingConfiguration(self.file) }) else {
+                return holders.isEmpty ? self.portInUseProblem("another program") : nil
             }
-            return self.problem(other.text)
+            return self.portInUseProblem(other.text)
         case EACCES where port < 1_024 && getuid() == 0:
             // This check runs with the service user's privileges, so the service could not bind the port either.
             return FileProblem(
@@ -36,7 +36,7 @@ struct PortConflictChecker {
         }
     }
 
-    private func problem(_ holder: String) -> FileProblem {
+    private func portInUseProblem(_ holder: String) -> FileProblem {
         FileProblem(
             "taken by \(holder), so a node cannot start now; stop that process, or choose another port",
             isWarning: !self.isStrict
@@ -44,7 +44,7 @@ struct PortConflictChecker {
     }
 
     /// Briefly binds an address without listening, and returns the `errno` or 0.
-    private static func bind(_ host: String, _ port: Int, isUDP: Bool) -> CInt {
+    private static func tryBind(_ host: String, _ port: Int, isUDP: Bool) -> CInt {
         var hints = addrinfo()
         hints.ai_flags = AI_NUMERICHOST | AI_PASSIVE
         hints.ai_socktype = CInt((isUDP ? SOCK_DGRAM : SOCK_STREAM).rawValue)

@@ -7,7 +7,7 @@ struct PortHolder {
     private var name = ""
     private var user: uid_t
 
-    var isVisible: Bool { self.pid != nil }
+    var isPIDKnown: Bool { self.pid != nil }
     /// Whether the holder is systemd, which listens on behalf of services.
     var isSystemd: Bool { self.pid == 1 }
 
@@ -20,9 +20,9 @@ struct PortHolder {
 
     /// Whether the process is an Apus node using this configuration file, or belongs to the `apus` user and cannot be
     /// inspected.
-    func isNodeUsing(_ file: String) -> Bool {
+    func isNodeUsingConfiguration(_ file: String) -> Bool {
         guard let pid else { return getpwnam("apus")?.pointee.pw_uid == self.user }
-        guard HostEnvironment.isNode(pid) else { return false }
+        guard HostEnvironment.isApusProcess(pid) else { return false }
         let host = HostEnvironment()
         let directory = host.identity(of: "/proc/\(pid)/cwd")
         // Skip the program name and `run`, leaving options, their values and possibly the file.

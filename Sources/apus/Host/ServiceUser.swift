@@ -2,7 +2,7 @@ import Glibc
 
 /// The user that systemd runs the package's instances as.
 struct ServiceUser {
-    private static let unit = "apus@.service"
+    private static let serviceUnitName = "apus@.service"
 
     let name: String
     /// The directories that systemd's sandboxing hides from the service.
@@ -14,10 +14,10 @@ struct ServiceUser {
     init?(in directories: [String] = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]) {
         guard access("/run/systemd/system", F_OK) == 0 else { return nil }
         let host = HostEnvironment()
-        let units = directories.filter { access("\($0)/\(Self.unit)", R_OK) == 0 }.suffix(1).map {
-            "\($0)/\(Self.unit)"
+        let units = directories.filter { access("\($0)/\(Self.serviceUnitName)", R_OK) == 0 }.suffix(1).map {
+            "\($0)/\(Self.serviceUnitName)"
         }
-        let dropIns = directories.flatMap { host.paths(matching: "\($0)/\(Self.unit).d/*.conf") }
+        let dropIns = directories.flatMap { host.paths(matching: "\($0)/\(Self.serviceUnitName).d/*.conf") }
         let lines = (units + dropIns).compactMap { try? host.bytes(of: $0) }.flatMap { bytes in
             String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
         }

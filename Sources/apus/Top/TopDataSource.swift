@@ -19,14 +19,14 @@ struct TopDataSource {
     mutating func read(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         do {
             let overview = try client.clusterOverview()
-            top = overview.allowsClientData == true ? try client.top(most: 5) : nil
+            top = overview.allowsClientData == true ? try client.top(maxCount: 5) : nil
             return overview
         } catch .rejected(status: 404, _) {
-            return try readLegacy(client)
+            return try pollOlderRelease(client)
         }
     }
 
-    private mutating func readLegacy(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
+    private mutating func pollOlderRelease(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         let status = try client.status()
         var overview = ClusterOverview()
         (overview.node, overview.cluster) = (status.name, status.cluster)

@@ -38,10 +38,10 @@ struct TopView {
             }
         }
         if overview.cluster != nil { lines += [ScreenLine(text: "")] + memberLines }
-        return lines + [ScreenLine(text: "")] + poolLines + topLines
+        return lines + [ScreenLine(text: "")] + poolLines + topTrafficLines
     }
 
-    private var topLines: [ScreenLine] {
+    private var topTrafficLines: [ScreenLine] {
         (top.map { ReportFormatter.topLists($0, columns: columns) } ?? []).flatMap { list in
             [ScreenLine(text: "")] + list.enumerated().map { ScreenLine(text: $1, style: $0 == 0 ? .heading : .plain) }
         }
@@ -50,28 +50,30 @@ struct TopView {
     // MARK: Members
 
     private var memberLines: [ScreenLine] {
-        let head = line("NODE", "STATE", ["", "REQ/S", "", "", "FLIGHT"], style: .heading)
+        let head = tableRow("NODE", "STATE", ["", "REQ/S", "", "", "FLIGHT"], style: .heading)
         return head
             + overview.members.flatMap { member in
-                let state = member.isLive ? ReportFormatter.readiness(of: member) : member.state.rawValue
-                let name = [ReportFormatter.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
+                let state = member.isLive ? ReportFormatter.readinessLabel(of: member) : member.state.rawValue
+                let name = [ReportFormatter.nameLabel(of: member), member.zone].compactMap(\.self).joined(
+                    separator: "  "
+                )
                 let word = state == "yes" ? "ready" : state == "no" ? "not ready" : state
                 // The last report of a dead or unresponsive member is not included in the totals.
                 let isMissing = !member.isLive || overview.unresponsiveMembers.contains(member.name)
                 let rate = isMissing ? "-" : Self.formatRate(member.requestsPerSecond)
                 let numbers = ["", rate, "", "", isMissing ? "-" : "\(member.inFlight)"]
-                return line(name, word, numbers, style: member.style)
+                return tableRow(name, word, numbers, style: member.style)
             }
     }
 
     // MARK: Pools
 
     private var poolLines: [ScreenLine] {
-        let head = line("POOL, BACKEND", "STATE", ["WEIGHT", "REQ/S", "FAILED", "P99", "FLIGHT"], style: .heading)
+        let head = tableRow("POOL, BACKEND", "STATE", ["WEIGHT", "REQ/S", "FAILED", "P99", "FLIGHT"], style: .heading)
         return head
             + overview.report.pools.flatMap { pool in
                 let up = pool.backends.count { $0.state == .up }
-                let row = line(
+                let row = tableRow(
                     pool.name,
                     "\(up)/\(pool.backends.count) up",
                     [""] + Self.trafficCells(pool.traffic),
@@ -88,7 +90,7 @@ struct TopView {
         let weight =
             backend.weight == backend.configuredWeight
             ? "\(backend.weight)" : "\(backend.weight)(\(backend.configuredWeight))"
-        let row = line(
+        let row = tableRow(
             "  " + backend.name,
             backend.state.rawValue,
             [weight] + Self.trafficCells(backend.traffic),
@@ -109,7 +111,8 @@ struct TopView {
     /// Formats a table row.
     ///
     /// A name that exceeds its column goes on a separate line.
-    private func line(_ name: String, _ state: String, _ numbers: [String], style: ScreenLine.Style) -> [ScreenLine] {
+    private func tableRow(_ name: String, _ state: String, _ numbers: [String], style: ScreenLine.Style) -> [ScreenLine]
+    {
         let name = TextSanitizer.sanitize(name)
         let isLong = name.count > nameWidth
         var text = Self.padded(isLong ? "" : name, to: nameWidth) + "  " + Self.padded(state, to: Self.stateWidth)

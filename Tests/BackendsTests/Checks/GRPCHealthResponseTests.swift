@@ -21,10 +21,10 @@ import Testing
     }
 
     @Test func theRequestEncodesTheServiceName() {
-        #expect(Array(GRPCHealthCodec.request(service: "").readableBytesView) == [0, 0, 0, 0, 0])
-        let named = Array(GRPCHealthCodec.request(service: "a.B").readableBytesView)
+        #expect(Array(GRPCHealthCodec.encodeRequest(service: "").readableBytesView) == [0, 0, 0, 0, 0])
+        let named = Array(GRPCHealthCodec.encodeRequest(service: "a.B").readableBytesView)
         #expect(named == [0, 0, 0, 0, 5, 0x0A, 3] + Array("a.B".utf8))
-        let long = Array(GRPCHealthCodec.request(service: String(repeating: "x", count: 200)).readableBytesView)
+        let long = Array(GRPCHealthCodec.encodeRequest(service: String(repeating: "x", count: 200)).readableBytesView)
         #expect(long.prefix(8) == [0, 0, 0, 0, 203, 0x0A, 0xC8, 0x01])
     }
 

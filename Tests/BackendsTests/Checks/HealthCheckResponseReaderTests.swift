@@ -23,7 +23,7 @@ import Testing
             let outcome = response.read(ByteBuffer(string: piece))
             if outcome != .incomplete { return outcome }
         }
-        return closing ? response.ended() : .incomplete
+        return closing ? response.outcomeAtEndOfInput() : .incomplete
     }
 
     private static let missing = HealthCheckResponseReader.Outcome.invalid("status 200, but not the expected body")

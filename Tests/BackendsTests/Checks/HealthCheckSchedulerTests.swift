@@ -16,7 +16,7 @@ import Testing
         _ endpoint: Endpoint,
         _ pace: HealthCheckScheduler,
         kind: HealthCheck.Kind = .http(.init()),
-        report: @escaping (HealthCheckStateMachine.Conclusion) -> Void
+        report: @escaping (HealthCheckStateMachine.CheckOutcome) -> Void
     ) -> HealthChecker {
         var check = HealthCheck.defaults
         check.kind = kind
@@ -49,10 +49,10 @@ import Testing
                 checker.start()
                 checker.checkNow()
             }
-            #expect(pace.waitingCount > 0)
+            #expect(pace.queuedCheckCount > 0)
             checkers[count - 1].stop()
             let turn = eventLoop.makePromise(of: Int.self)
-            eventLoop.execute { turn.succeed(pace.waitingCount) }
+            eventLoop.execute { turn.succeed(pace.queuedCheckCount) }
             return (turn.futureResult, checkers)
         }.get()
         // Another task runs before all checks have started.
@@ -79,7 +79,7 @@ import Testing
             checker.start()
             checker.checkNow()
             // Another check's deadline is missed, and then this one fires on time.
-            pace.recordDeadline(due: 0, now: .max)
+            pace.detectProcessStall(due: 0, now: .max)
             checker.deadlineReached(now: 0)
             #expect(failures.isEmpty)
             if isOver {

@@ -154,7 +154,7 @@ import Testing
         var check = HealthCheck.defaults
         check.interval = .seconds(86_400)
         check.unhealthyThreshold = 10_000_000
-        let (reports, continuation) = AsyncStream.makeStream(of: HealthCheckStateMachine.Conclusion.self)
+        let (reports, continuation) = AsyncStream.makeStream(of: HealthCheckStateMachine.CheckOutcome.self)
         let checker = try await eventLoop.submit { [check] in
             let checker = self.checker(backend.endpoint, check, eventLoop) { continuation.yield($0) }
             checker.start()
@@ -199,7 +199,7 @@ import Testing
         let eventLoop = self.group.next()
         var check = HealthCheck.defaults
         check.timeout = .seconds(600)
-        let (reports, continuation) = AsyncStream.makeStream(of: HealthCheckStateMachine.Conclusion.self)
+        let (reports, continuation) = AsyncStream.makeStream(of: HealthCheckStateMachine.CheckOutcome.self)
         let checker = try await eventLoop.submit { [check] in
             let checker = self.checker(backend.endpoint, check, eventLoop) { continuation.yield($0) }
             checker.start()
@@ -221,7 +221,7 @@ import Testing
         _ endpoint: Endpoint,
         _ check: HealthCheck,
         _ eventLoop: any EventLoop,
-        report: @escaping (HealthCheckStateMachine.Conclusion) -> Void
+        report: @escaping (HealthCheckStateMachine.CheckOutcome) -> Void
     ) -> HealthChecker {
         let backend = SharedBackend(Sample.backend("a", endpoint))
         return HealthChecker(
@@ -239,7 +239,7 @@ import Testing
         statuses: [ClosedRange<Int>] = [200...200],
         timeout: Duration = .seconds(10),
         count: Int = 1
-    ) async throws -> [HealthCheckStateMachine.Conclusion] {
+    ) async throws -> [HealthCheckStateMachine.CheckOutcome] {
         let kind = HealthCheck.Kind.http(.init(expectedStatuses: statuses))
         return try await self.conclusions(of: backend.endpoint, kind: kind, timeout: timeout, count: count)
     }
@@ -251,20 +251,20 @@ import Testing
         port: Int? = nil,
         timeout: Duration = .seconds(10),
         count: Int = 1
-    ) async throws -> [HealthCheckStateMachine.Conclusion] {
+    ) async throws -> [HealthCheckStateMachine.CheckOutcome] {
         let eventLoop = self.group.next()
         var check = HealthCheck.defaults
         check.kind = kind
         check.port = port
         check.timeout = timeout
         check.interval = .milliseconds(1)
-        let (stream, continuation) = AsyncStream.makeStream(of: HealthCheckStateMachine.Conclusion.self)
+        let (stream, continuation) = AsyncStream.makeStream(of: HealthCheckStateMachine.CheckOutcome.self)
         let checker = try await eventLoop.submit { [check] in
             let checker = self.checker(endpoint, check, eventLoop) { continuation.yield($0) }
             checker.start()
             return checker
         }.get()
-        var results: [HealthCheckStateMachine.Conclusion] = []
+        var results: [HealthCheckStateMachine.CheckOutcome] = []
         for await conclusion in stream {
             results.append(conclusion)
             if results.count == count { break }

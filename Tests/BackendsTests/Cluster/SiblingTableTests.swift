@@ -25,7 +25,7 @@ struct SiblingTableTests {
     }
 
     private func table(_ members: [ClusterView.Member], at time: Duration = .zero) -> SiblingTable {
-        var table = SiblingTable(interval: .milliseconds(100))
+        var table = SiblingTable(reportInterval: .milliseconds(100))
         table.apply(ClusterView(local: Self.own, members: members, overrides: []), at: time)
         return table
     }
@@ -33,7 +33,7 @@ struct SiblingTableTests {
     /// Returns a table in which all members have reported that they accept.
     private func speaking(_ members: [ClusterView.Member], at time: Duration = .zero) -> SiblingTable {
         var table = table(members, at: time)
-        table.report(1, at: time)
+        table.recordLocalAcceptCount(1, at: time)
         for member in members { table.receive(1, from: member.identity, at: time) }
         return table
     }
@@ -47,9 +47,9 @@ struct SiblingTableTests {
         ]
         var table = speaking([own] + others)
         table.receive(0, from: others[2].identity, at: .zero)
-        #expect(table.role(at: .zero) == .alone)
+        #expect(table.acceptRole(at: .zero) == .alone)
         #expect(table.siblings(at: .zero).map(\.name) == ["own-sockets"])
-        #expect(speaking([own, try member("b")] + others).role(at: .zero) == .standby)
+        #expect(speaking([own, try member("b")] + others).acceptRole(at: .zero) == .standby)
     }
 
     @Test("a node without shared sockets or before its first report acts alone")
@@ -57,11 +57,11 @@ struct SiblingTableTests {
         let members = [try member("a"), try member("b")]
         var table = table(members)
         table.receive(1, from: members[1].identity, at: .zero)
-        #expect(table.role(at: .zero) == .alone)
-        table.report(0, at: .zero)
-        #expect(table.role(at: .zero) == .alone)
-        table.report(1, at: .zero)
-        #expect(table.role(at: .zero) == .accepting)
+        #expect(table.acceptRole(at: .zero) == .alone)
+        table.recordLocalAcceptCount(0, at: .zero)
+        #expect(table.acceptRole(at: .zero) == .alone)
+        table.recordLocalAcceptCount(1, at: .zero)
+        #expect(table.acceptRole(at: .zero) == .accepting)
     }
 
     @Test("a sibling is ignored after five silent intervals until it reports again")
@@ -69,11 +69,11 @@ struct SiblingTableTests {
         let members = [try member("a", isDraining: true), try member("b")]
         var table = speaking(members)
         for step in 1...10 {
-            table.report(1, at: .milliseconds(100 * step))
-            #expect(table.role(at: .milliseconds(100 * step)) == (step <= 5 ? .standby : .alone))
+            table.recordLocalAcceptCount(1, at: .milliseconds(100 * step))
+            #expect(table.acceptRole(at: .milliseconds(100 * step)) == (step <= 5 ? .standby : .alone))
         }
         table.receive(1, from: members[1].identity, at: .seconds(1))
-        #expect(table.role(at: .seconds(1)) == .standby)
+        #expect(table.acceptRole(at: .seconds(1)) == .standby)
     }
 
     @Test("a draining or unready instance stands by while a better sibling exists")
@@ -82,13 +82,13 @@ struct SiblingTableTests {
         let (starting, otherStarting) = (try member("a", isReady: false), try member("b", isReady: false))
         let draining = try member("a", isReady: false, isDraining: true)
         let otherDraining = try member("b", isReady: false, isDraining: true)
-        #expect(speaking([ready, other]).role(at: .zero) == .accepting)
-        #expect(speaking([ready, otherStarting]).role(at: .zero) == .accepting)
-        #expect(speaking([starting, other]).role(at: .zero) == .standby)
-        #expect(speaking([starting, otherStarting]).role(at: .zero) == .accepting)
-        #expect(speaking([starting, otherDraining]).role(at: .zero) == .accepting)
-        #expect(speaking([draining, otherStarting]).role(at: .zero) == .standby)
-        #expect(speaking([draining, otherDraining]).role(at: .zero) == .accepting)
+        #expect(speaking([ready, other]).acceptRole(at: .zero) == .accepting)
+        #expect(speaking([ready, otherStarting]).acceptRole(at: .zero) == .accepting)
+        #expect(speaking([starting, other]).acceptRole(at: .zero) == .standby)
+        #expect(speaking([starting, otherStarting]).acceptRole(at: .zero) == .accepting)
+        #expect(speaking([starting, otherDraining]).acceptRole(at: .zero) == .accepting)
+        #expect(speaking([draining, otherStarting]).acceptRole(at: .zero) == .standby)
+        #expect(speaking([draining, otherDraining]).acceptRole(at: .zero) == .accepting)
     }
 
     @Test("a restarted sibling is ignored until its first report")
@@ -97,9 +97,9 @@ struct SiblingTableTests {
         var table = speaking([own, try member("b")])
         table.apply(ClusterView(local: Self.own, members: [own, try member("b", epoch: 2)], overrides: []), at: .zero)
         table.receive(1, from: MemberIdentity(name: "b", epoch: 1), at: .zero)
-        #expect(table.role(at: .zero) == .alone)
+        #expect(table.acceptRole(at: .zero) == .alone)
         table.receive(1, from: MemberIdentity(name: "b", epoch: 2), at: .zero)
-        #expect(table.role(at: .zero) == .standby)
+        #expect(table.acceptRole(at: .zero) == .standby)
     }
 
     @Test("a sibling's readiness goes stale without reports")

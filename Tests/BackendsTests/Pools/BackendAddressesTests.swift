@@ -23,57 +23,57 @@ import Testing
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         addresses.recordFailure(all[0])
-        #expect(addresses.inOrder == [all[1], all[2], all[0]])
+        #expect(addresses.addressesByPreference == [all[1], all[2], all[0]])
         addresses.recordFailure(all[1])
-        #expect(addresses.inOrder == [all[2], all[0], all[1]])
+        #expect(addresses.addressesByPreference == [all[2], all[0], all[1]])
         // Several connections to one address fail together.
         addresses.recordFailure(all[1])
-        #expect(addresses.inOrder == [all[2], all[0], all[1]])
-        #expect(addresses.change(to: all) == false)
-        #expect(addresses.inOrder == [all[2], all[0], all[1]])
+        #expect(addresses.addressesByPreference == [all[2], all[0], all[1]])
+        #expect(addresses.replaceAddresses(to: all) == false)
+        #expect(addresses.addressesByPreference == [all[2], all[0], all[1]])
     }
 
     @Test func the_least_recently_failed_address_comes_first() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         for address in all.reversed() { addresses.recordFailure(address) }
-        #expect(addresses.inOrder == all.reversed())
+        #expect(addresses.addressesByPreference == all.reversed())
     }
 
     @Test func resolver_order_is_kept_without_failures() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all + all)
-        #expect(addresses.inOrder == all)
-        _ = addresses.change(to: all.reversed())
-        #expect(addresses.inOrder == all.reversed())
+        #expect(addresses.addressesByPreference == all)
+        _ = addresses.replaceAddresses(to: all.reversed())
+        #expect(addresses.addressesByPreference == all.reversed())
     }
 
     @Test func a_host_may_lose_its_last_address() throws {
         var addresses = BackendAddresses([try self.address(1)])
         addresses.markUsed(try self.address(1))
-        #expect(addresses.change(to: []) == true)
-        #expect(addresses.inOrder == [])
+        #expect(addresses.replaceAddresses(to: []) == true)
+        #expect(addresses.addressesByPreference == [])
     }
 
     @Test func only_removing_a_used_address_is_reported() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         addresses.markUsed(all[0])
-        #expect(addresses.change(to: [all[0], all[2]]) == false)
-        #expect(addresses.change(to: [all[2]]) == true)
-        #expect(addresses.change(to: all) == false)
+        #expect(addresses.replaceAddresses(to: [all[0], all[2]]) == false)
+        #expect(addresses.replaceAddresses(to: [all[2]]) == true)
+        #expect(addresses.replaceAddresses(to: all) == false)
     }
 
     // MARK: Failover
 
     /// Fails each attempt with the next errno, and returns the ports tried and the outcome.
     private func round(_ backend: SharedBackend, _ codes: [CInt], port: Int? = nil) -> String {
-        var round = AddressFailover(backend, port: port, timeout: 1_000, now: 0)
+        var round = AddressFailover(backend, portOverride: port, timeout: 1_000, now: 0)
         var ports = ""
         for code in codes {
             guard let present = round else { break }
             ports += "\(present.address.port ?? 0) "
-            switch present.failed(IOError(errnoCode: code, reason: "connect"), now: 0) {
+            switch present.recordFailure(IOError(errnoCode: code, reason: "connect"), now: 0) {
             case .next(let next): round = next
             case .exhausted(let reason): return "\(ports)error \((reason as? IOError)?.errnoCode ?? -1)"
             }
@@ -132,6 +132,6 @@ import Testing
 
     /// Fails the current address at `now` and returns the next attempt.
     private func next(_ round: AddressFailover, now: UInt64) -> AddressFailover? {
-        if case .next(let next) = round.failed(ChannelError.eof, now: now) { next } else { nil }
+        if case .next(let next) = round.recordFailure(ChannelError.eof, now: now) { next } else { nil }
     }
 }

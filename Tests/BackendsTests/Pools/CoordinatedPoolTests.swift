@@ -21,7 +21,7 @@ import Testing
     private func bridge(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterBridge {
         let bridge = ClusterBridge(
             gossipInterval: .milliseconds(100),
-            buckets: TokenBucketTable(sets: 16),
+            rateLimitBuckets: TokenBucketTable(setCount: 16),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
         )
         bridge.setPools(ListPatch(all: [supervisor]))
@@ -43,7 +43,7 @@ import Testing
     }
 
     private func sendReport(_ supervisor: PoolSupervisor, _ counts: [Int], from member: String) {
-        let counts = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
+        let counts = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
         supervisor.receive(.init(counts: counts, arrivalRate: 100), from: member, at: supervisor.now())
     }
 
@@ -64,8 +64,8 @@ import Testing
         supervisor.apply(try self.members("own", "b"))
         self.sendReport(supervisor, [0, 0], from: "b")
         _ = supervisor.refreshTrafficShares(at: supervisor.now())
-        #expect(supervisor.coordinator?.policy.isCoordinated == true)
-        supervisor.forget(MemberIdentity(name: "b", epoch: 1).name)
+        #expect(supervisor.coordinator?.loadEstimator.isCoordinated == true)
+        supervisor.removeMemberReports(MemberIdentity(name: "b", epoch: 1).name)
         supervisor.apply(try self.members("own"))
         // Shares are no longer refreshed, and stale ones would send everything to the heavy backend.
         #expect(self.picks(supervisor, 100) == [20, 80])
@@ -81,7 +81,7 @@ import Testing
             (0..<intervals).count { _ in
                 time += .milliseconds(100)
                 defer { pools.sample([supervisor], at: time) }
-                return pools.isDue(0, at: time)
+                return pools.isSampleDue(0, at: time)
             }
         }
         #expect(reads(in: 100) == 100 && !pools.isIdle(0))
@@ -118,7 +118,7 @@ import Testing
             // A request that starts and finishes between two samples.
             load.increment()
             load.recordCompletion(nanoseconds: 1)
-            supervisor.shared.activity.wake()
+            supervisor.shared.activity.markActive()
             #expect(isShared(after: 1) && !isShared(after: 30))
             self.sendReport(supervisor, [1, 0], from: "b")
             #expect(isShared(after: 30))
@@ -135,7 +135,7 @@ import Testing
         pools.set(ListPatch(all: all))
         func counts() -> [UInt32] {
             pools.sample(all, at: all[0].now())
-            #expect(pools.counts.map(\.key) == all.flatMap(\.backendList.keys) && pools.rates.count == 2)
+            #expect(pools.counts.map(\.key) == all.flatMap(\.backendList.gossipIDs) && pools.rates.count == 2)
             return pools.counts.map(\.inFlight)
         }
         #expect(counts() == [0, 0, 0])
@@ -159,7 +159,7 @@ import Testing
             }
             #expect(supervisor.shared.activity.isIdle == (inFlight == 5))
             var report = LoadReport(inFlight: 0)
-            report.counts = [.init(key: supervisor.backendList.keys[0], inFlight: UInt32(inFlight))]
+            report.counts = [.init(key: supervisor.backendList.gossipIDs[0], inFlight: UInt32(inFlight))]
             bridge.receive(report, from: members[1].identity, at: time)
             #expect(supervisor.remoteInFlightCount(0) == inFlight)
         }
@@ -170,9 +170,9 @@ import Testing
         var members = try self.members("own", "b")
         members[0].metadata.isDraining = true
         supervisor.apply(members)
-        #expect(supervisor.checkingMembers == ["b"])
+        #expect(supervisor.healthCheckingMembers == ["b"])
         supervisor.apply([members[0]])
-        #expect(supervisor.checkingMembers == ["own"])
+        #expect(supervisor.healthCheckingMembers == ["own"])
     }
 
     @Test func a_member_without_the_pool_has_no_load_there() throws {
@@ -204,7 +204,7 @@ import Testing
         // The first backend is removed and another is added.
         let after = try self.supervisor(#""127.0.0.1:2", "127.0.0.1:3""#, "max_connections: 101", previous: before)
         after.apply(try self.members("own", "b"))
-        after.receiveReports(to: before)
+        after.copyLoadReports(to: before)
         #expect(after.remoteInFlightCount(0) == 40)
         #expect(after.remoteInFlightCount(1) == 0)
         let slots = try #require(after.shared.requestSlots)
@@ -225,7 +225,7 @@ import Testing
         _ = self.picks(supervisor, 3)
         #expect(bridge.makeLoadReport(at: supervisor.now()).inFlight == 3)
         // The other member's last report counts at once, and a reload does not make the pool an unused one again.
-        #expect(supervisor.coordinator?.policy.isCoordinated == true)
+        #expect(supervisor.coordinator?.loadEstimator.isCoordinated == true)
         #expect(try self.poolOfIngress("keepalive: 1", previous: supervisor).coordinator != nil)
     }
 
@@ -245,8 +245,8 @@ import Testing
             "keepalive: 1"
         )
         _ = self.bridge(of: supervisor, among: try self.members("own", "a", "b"))
-        let before = try #require(supervisor.coordinator?.policy.tieBreakRanks)
+        let before = try #require(supervisor.coordinator?.loadEstimator.tieBreakRanks)
         _ = supervisor.refreshTrafficShares(at: supervisor.now())
-        #expect(supervisor.coordinator?.policy.tieBreakRanks != before)
+        #expect(supervisor.coordinator?.loadEstimator.tieBreakRanks != before)
     }
 }

@@ -21,7 +21,7 @@ import Testing
 
     /// Applies these health check results to the first backend.
     private func check(_ supervisor: PoolSupervisor, _ results: Bool...) {
-        let state = supervisor.backends[0].verdict?.state ?? .unchecked
+        let state = supervisor.backends[0].healthState?.state ?? .unchecked
         var history = CheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
         for isSuccess in results {
             _ = history.record(isSuccess: isSuccess)

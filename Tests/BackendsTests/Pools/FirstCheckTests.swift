@@ -13,7 +13,7 @@ struct FirstCheckTests {
         let supervisor = try Sample.supervisor(
             #"backends: ["127.0.0.1:1", "127.0.0.1:2"], health_check: {path: /health}"#
         )
-        supervisor.checkingMembers = ["a", "b", "c"]
+        supervisor.healthCheckingMembers = ["a", "b", "c"]
         supervisor.start()
         return supervisor
     }
@@ -24,7 +24,7 @@ struct FirstCheckTests {
         defer { supervisor.stop() }
         func unchecked() -> Int {
             supervisor.update()
-            return supervisor.shared.uncheckedCount.withLockedValue { $0 }
+            return supervisor.shared.uncheckedBackendCount.withLockedValue { $0 }
         }
         #expect(unchecked() == 2)
         for (backend, member) in [(0, "a"), (0, "b"), (1, "a"), (1, "b")] {
@@ -36,7 +36,7 @@ struct FirstCheckTests {
         for (backend, isSuccess) in [true, false].enumerated() {
             var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
             _ = history.record(isSuccess: isSuccess)
-            _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
+            _ = supervisor.backends[backend].healthState?.recordCheck(history, now: supervisor.now())
             #expect(unchecked() == 1 - backend)
         }
         #expect(supervisor.backends.map(\.isUsable) == [true, false])

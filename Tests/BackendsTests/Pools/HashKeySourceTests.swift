@@ -70,7 +70,7 @@ import Testing
         func source(_ algorithm: Pool.Algorithm, _ key: Pool.HashKey) -> HashKeySource {
             pool.algorithm = algorithm
             pool.hashKey = key
-            return PoolSettings(pool).hashKey
+            return PoolSettings(pool).hashKeySource
         }
         for algorithm in [Pool.Algorithm.roundRobin, .leastConnections, .random] {
             guard case .none = source(algorithm, .path) else {

@@ -66,7 +66,7 @@ import Testing
             _ = shared.enterQueue(loop: loop, since: time)
         }
         // Starting from a loop without waiters, loops are ordered by their oldest request.
-        let order = sequence(first: 2) { shared.loop(behind: $0) }
+        let order = sequence(first: 2) { shared.nextLoopWithWaiters(behind: $0) }
         #expect(order.prefix(9).map { $0 } == [2, 1, 3, 0, 4])
     }
 
@@ -99,8 +99,8 @@ import Testing
     }
 
     @Test func only_a_limit_on_connections_makes_requests_wait() {
-        #expect(!self.shared().backendList.hasLimits)
-        #expect(self.shared(maxConnections: 3).backendList.hasLimits)
+        #expect(!self.shared().backendList.hasConnectionLimits)
+        #expect(self.shared(maxConnections: 3).backendList.hasConnectionLimits)
     }
 
     @Test func backends_with_a_check_begin_unchecked() {

@@ -18,7 +18,7 @@ struct SharedRampTests {
             #"backends: ["127.0.0.1:1"], health_check: {path: /health, interval: 1s}, slow_start: {window: 1h}"#,
             publish: { _ in published.count += 1 }
         )
-        supervisor.checkingMembers = ["a", "b", "c"]
+        supervisor.healthCheckingMembers = ["a", "b", "c"]
         supervisor.start()
         return supervisor
     }
@@ -36,13 +36,13 @@ struct SharedRampTests {
         #expect(self.hear(supervisor, upFor: .zero))
         supervisor.update()
         #expect(supervisor.slowStartFactor(0, now: supervisor.now()) < 0.2)
-        #expect(!supervisor.isRampStale)
+        #expect(!supervisor.hasSlowStartChanged)
         #expect(!self.hear(supervisor, upFor: nil))
-        #expect(supervisor.isRampStale)
+        #expect(supervisor.hasSlowStartChanged)
         let before = published.count
         supervisor.scheduleNextEvent()
         #expect(published.count == before + 1)
-        #expect(supervisor.backends[0].rampStart == nil && !supervisor.isRampStale)
+        #expect(supervisor.backends[0].slowStartBeganAt == nil && !supervisor.hasSlowStartChanged)
     }
 
     @Test("reports that differ only by network delay cause no new snapshots")
@@ -52,8 +52,8 @@ struct SharedRampTests {
         #expect(self.hear(supervisor, upFor: .seconds(10)))
         supervisor.update()
         #expect(!self.hear(supervisor, upFor: .milliseconds(10_050)))
-        #expect(!supervisor.isRampStale)
+        #expect(!supervisor.hasSlowStartChanged)
         #expect(!self.hear(supervisor, upFor: .seconds(20)))
-        #expect(supervisor.isRampStale)
+        #expect(supervisor.hasSlowStartChanged)
     }
 }

@@ -71,7 +71,7 @@ struct SupervisedBackendTests {
         let kept = supervisor.backends.map { $0.checker.map { ObjectIdentifier($0) } }
         #expect([kept[4], kept[3], kept[2], kept[0]] == checkers)
         supervisor.replaceBackends(to: Array(list.prefix(3))) { _ in nil }
-        #expect(supervisor.removedCheckCounts.ejections == 1)
+        #expect(supervisor.removedBackendCheckCounts.ejections == 1)
     }
 
     @Test("is reset by a different kind of check, but backends in use keep serving")
@@ -80,7 +80,7 @@ struct SupervisedBackendTests {
         defer { before.stop() }
         let list = #"backends: ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"]"#
         let after = try Sample.supervisor("\(list), health_check: {type: tcp}", previous: before)
-        #expect(after.backends.map { $0.verdict?.state } == [.unchecked, .unchecked, .unchecked, .up])
+        #expect(after.backends.map { $0.healthState?.state } == [.unchecked, .unchecked, .unchecked, .up])
         #expect(after.backends[0].downCauses.primaryCause == nil)
     }
 }

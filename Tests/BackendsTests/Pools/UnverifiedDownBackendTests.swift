@@ -12,7 +12,7 @@ import Testing
         let supervisor = try Sample.supervisor(
             "backends: [\(list)], health_check: {path: /health, interval: 1s}"
         )
-        supervisor.checkingMembers = ["a", "b", "own"]
+        supervisor.healthCheckingMembers = ["a", "b", "own"]
         supervisor.start()
         return supervisor
     }
@@ -20,13 +20,17 @@ import Testing
     private func receiveReports(_ supervisor: PoolSupervisor, of backend: Int, isUp: Bool) {
         let observation = ClusterHealthState.Observation(isUp: isUp, streak: 1, age: .zero)
         for member in ["a", "b"] {
-            _ = supervisor.backends[backend].verdict?.receiveReport(from: member, observation, now: supervisor.now())
+            _ = supervisor.backends[backend].healthState?.receiveReport(
+                from: member,
+                observation,
+                now: supervisor.now()
+            )
         }
         supervisor.update()
     }
 
     private func states(_ supervisor: PoolSupervisor) -> [CheckHistory.State?] {
-        supervisor.backends.map(\.verdict?.state)
+        supervisor.backends.map(\.healthState?.state)
     }
 
     private func usable(_ supervisor: PoolSupervisor) -> [Bool] { supervisor.backends.map(\.isUsable) }
@@ -37,7 +41,7 @@ import Testing
         var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
         for isSuccess in [true] + Array(repeating: false, count: failures) {
             _ = history.record(isSuccess: isSuccess)
-            _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
+            _ = supervisor.backends[backend].healthState?.recordCheck(history, now: supervisor.now())
         }
         self.receiveReports(supervisor, of: backend, isUp: false)
     }
@@ -51,7 +55,7 @@ import Testing
         let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
         for backend in 0..<2 {
             self.receiveReports(supervisor, of: backend, isUp: true)
-            _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
+            _ = supervisor.backends[backend].healthState?.recordCheck(history, now: supervisor.now())
             _ = supervisor.receive(down, about: backend, from: "a")
         }
         supervisor.shared.backends[0].failureStreak.recordSuccess()
@@ -120,7 +124,7 @@ import Testing
         let supervisor = try self.supervisor(backends: 1)
         defer { supervisor.stop() }
         self.markDown(0, failures: 2, supervisor)
-        #expect(supervisor.backends[0].verdict?.state == .down && self.usable(supervisor) == [true])
+        #expect(supervisor.backends[0].healthState?.state == .down && self.usable(supervisor) == [true])
         var history = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
         for _ in 1...3 { _ = history.record(isSuccess: false) }
         supervisor.applyCheckHistory(history, of: 0, reason: "status 503")

@@ -54,7 +54,7 @@ import Testing
             sticky,
             pool: pool,
             backendIndexByTag: list,
-            ring: ring,
+            keyRing: ring,
             isClustered: isShared,
             previous: previous
         )
@@ -63,7 +63,7 @@ import Testing
     /// Returns the session that a table reads from these Cookie headers.
     private func read(_ table: StickyTable, _ cookies: String..., now: UInt32 = now) throws -> StickySession {
         try #require(
-            Sample.withRequest(headers: cookies.map { "Cookie: \($0)" }) { table.read($0, $1, now: now) }
+            Sample.withRequest(headers: cookies.map { "Cookie: \($0)" }) { table.readSession($0, $1, now: now) }
         )
     }
 
@@ -78,9 +78,11 @@ import Testing
         let (one, other) = (try Self.table(), try Self.table(backends: ["c", "x", "b"]))
         for backend in 0..<3 {
             let session = try self.read(one, "x=1; \(try self.cookie(one, backend)); y=2")
-            #expect(session.backend == backend && session.result == .kept && session.hasCookie && !session.needsRenewal)
+            #expect(
+                session.backendIndex == backend && session.result == .kept && session.hasCookie && !session.needsRenewal
+            )
         }
-        #expect(try self.read(other, self.cookie(one, 2)).backend == 0)
+        #expect(try self.read(other, self.cookie(one, 2)).backendIndex == 0)
     }
 
     @Test func a_cookie_that_names_an_entry_leads_to_all_of_its_backends() throws {
@@ -88,8 +90,10 @@ import Testing
         let entries = ["1:80": "app:80", "2:80": "app:80"]
         let after = try Self.table(backends: ["x", "1:80", "2:80"], entries: entries)
         let session = try self.read(after, self.cookie(before, 0))
-        #expect(session.backend == nil && session.entryBackends == [1, 2] && session.result == .kept)
-        let choices = (0..<64).compactMap { after.chooseBackend(of: session.entryBackends, key: $0 &* 0x9E37_79B9) }
+        #expect(session.backendIndex == nil && session.expandedBackendIndices == [1, 2] && session.result == .kept)
+        let choices = (0..<64).compactMap {
+            after.chooseBackend(of: session.expandedBackendIndices, key: $0 &* 0x9E37_79B9)
+        }
         #expect(Set(choices) == [1, 2])
         // Removing one backend does not move the other backends' sessions.
         for key in (0..<64).map({ UInt64($0) &* 0x9E37_79B9 }) {
@@ -103,22 +107,24 @@ import Testing
         let cookie = try self.cookie(knowing, 1)
         let other = try Self.table(backends: ["a", "b"], isShared: true)
         let session = try self.read(other, cookie)
-        #expect(session.isKnownElsewhere && session.result == .removed && session.fallbackKey != nil)
+        #expect(session.isBackendKnownToOtherNodes && session.result == .removed && session.fallbackHashKey != nil)
         // By then every node would know the backend.
-        #expect(try !self.read(other, cookie, now: Self.now + 60).isKnownElsewhere)
+        #expect(try !self.read(other, cookie, now: Self.now + 60).isBackendKnownToOtherNodes)
         // This does not apply to a standalone node, or to one that saw the backend's removal.
-        #expect(try !self.read(try Self.table(backends: ["a"]), cookie).isKnownElsewhere)
+        #expect(try !self.read(try Self.table(backends: ["a"]), cookie).isBackendKnownToOtherNodes)
         let had = try Self.table(backends: ["a", "new"], isShared: true)
         let without = try Self.table(backends: ["a"], isShared: true, previous: had)
-        #expect(try !self.read(without, cookie).isKnownElsewhere)
+        #expect(try !self.read(without, cookie).isBackendKnownToOtherNodes)
         let later = try Self.table(backends: ["a", "b"], isShared: true, previous: without)
-        #expect(try !self.read(later, cookie).isKnownElsewhere)
-        #expect(try self.read(try Self.table(backends: ["new"], isShared: true, previous: later), cookie).backend == 0)
+        #expect(try !self.read(later, cookie).isBackendKnownToOtherNodes)
+        #expect(
+            try self.read(try Self.table(backends: ["new"], isShared: true, previous: later), cookie).backendIndex == 0
+        )
     }
 
     @Test func a_request_without_the_cookie_is_new() throws {
         let session = try self.read(try Self.table(), "x=1")
-        #expect(session.backend == nil && session.result == .new && !session.hasCookie)
+        #expect(session.backendIndex == nil && session.result == .new && !session.hasCookie)
     }
 
     @Test func a_cookie_not_signed_for_this_pool_is_invalid() throws {
@@ -130,13 +136,13 @@ import Testing
         ]
         for cookie in bad {
             let session = try self.read(table, cookie)
-            #expect(session.backend == nil && session.result == .invalid && session.hasCookie, "\(cookie)")
+            #expect(session.backendIndex == nil && session.result == .invalid && session.hasCookie, "\(cookie)")
         }
     }
 
     @Test func a_removed_backend_is_reported_as_removed() throws {
         let session = try self.read(try Self.table(backends: ["a", "c"]), self.cookie(try Self.table(), 1))
-        #expect(session.backend == nil && session.result == .removed)
+        #expect(session.backendIndex == nil && session.result == .removed)
     }
 
     @Test func a_cookie_expires_and_is_renewed_at_half_its_ttl() throws {
@@ -144,34 +150,34 @@ import Testing
         let cookie = try self.cookie(table, 1)
         #expect(try !self.read(table, cookie, now: Self.now + 1_799).needsRenewal)
         #expect(try self.read(table, cookie, now: Self.now + 1_800).needsRenewal)
-        #expect(try self.read(table, cookie, now: Self.now + 3_600).backend == 1)
+        #expect(try self.read(table, cookie, now: Self.now + 3_600).backendIndex == 1)
         let late = try self.read(table, cookie, now: Self.now + 3_601)
-        #expect(late.backend == nil && late.result == .invalid)
+        #expect(late.backendIndex == nil && late.result == .invalid)
         // Written by a node whose clock is ahead.
-        #expect(try self.read(table, cookie, now: Self.now - 100).backend == 1)
+        #expect(try self.read(table, cookie, now: Self.now - 100).backendIndex == 1)
     }
 
     @Test func a_session_cookie_never_expires() throws {
         let table = try Self.table(Self.own(nil))
         let session = try self.read(table, self.cookie(table, 1, now: 0), now: .max)
-        #expect(session.backend == 1 && !session.needsRenewal)
+        #expect(session.backendIndex == 1 && !session.needsRenewal)
     }
 
     @Test func a_cookie_with_an_old_key_is_accepted_and_reissued() throws {
         let (old, both) = (try Self.table(keys: 1), try Self.table(keys: 2, 1))
         let session = try self.read(both, self.cookie(old, 1))
-        #expect(session.backend == 1 && session.needsRenewal)
-        #expect(try self.read(try Self.table(keys: 2), self.cookie(both, 1)).backend == 1)
+        #expect(session.backendIndex == 1 && session.needsRenewal)
+        #expect(try self.read(try Self.table(keys: 2), self.cookie(both, 1)).backendIndex == 1)
         #expect(try self.read(old, self.cookie(both, 1)).result == .invalid)
     }
 
     @Test func the_first_valid_cookie_among_the_first_few_wins() throws {
         let table = try Self.table()
         let (one, two) = (try self.cookie(table, 1), try self.cookie(table, 2))
-        #expect(try self.read(table, "apus=forged; \(one)", two).backend == 1)
-        #expect(try self.read(table, "apus=forged", "\(two); \(one)").backend == 2)
-        #expect(try self.read(table, "apus=1; apus=2; apus=3; \(one)").backend == 1)
-        #expect(try self.read(table, "apus=1; apus=2; apus=3; apus=4; \(one)").backend == nil)
+        #expect(try self.read(table, "apus=forged; \(one)", two).backendIndex == 1)
+        #expect(try self.read(table, "apus=forged", "\(two); \(one)").backendIndex == 2)
+        #expect(try self.read(table, "apus=1; apus=2; apus=3; \(one)").backendIndex == 1)
+        #expect(try self.read(table, "apus=1; apus=2; apus=3; apus=4; \(one)").backendIndex == nil)
     }
 
     @Test func a_domain_may_depend_on_the_request() throws {
@@ -216,14 +222,16 @@ import Testing
         let table = try Self.table(sticky)
         let tag = String(decoding: table.sessionTag(backend: 2), as: UTF8.self)
         let session = try self.read(table, "sid=\(tag)abc")
-        #expect(session.backend == 2 && session.result == .kept && session.hasCookie)
+        #expect(session.backendIndex == 2 && session.result == .kept && session.hasCookie)
         let plain = try self.read(table, "sid=abc")
-        #expect(plain.backend == nil && plain.result == .new && plain.hasCookie)
+        #expect(plain.backendIndex == nil && plain.result == .new && plain.hasCookie)
         // The fallback key is the same with a valid tag, an invalid tag or none.
-        #expect(plain.fallbackKey != nil && plain.fallbackKey == session.fallbackKey)
+        #expect(plain.fallbackHashKey != nil && plain.fallbackHashKey == session.fallbackHashKey)
         let forged = try self.read(table, "sid=apus1.AAAAAAAAAAAAAAAA~abc")
-        #expect(forged.backend == nil && forged.result == .invalid && forged.fallbackKey == plain.fallbackKey)
-        #expect(try self.read(table, "x=1").fallbackKey == nil)
+        #expect(
+            forged.backendIndex == nil && forged.result == .invalid && forged.fallbackHashKey == plain.fallbackHashKey
+        )
+        #expect(try self.read(table, "x=1").fallbackHashKey == nil)
     }
 
     @Test(arguments: 0..<10) func random_values_match_no_backend(seed: Int) throws {
@@ -232,7 +240,7 @@ import Testing
         let alphabet = Array("ABCabc0189-_=~.")
         for _ in 0..<100 {
             let value = String((0..<random.below(60)).map { _ in alphabet[random.below(alphabet.count)] })
-            #expect(try self.read(table, "apus=\(value)").backend == nil)
+            #expect(try self.read(table, "apus=\(value)").backendIndex == nil)
         }
     }
 }

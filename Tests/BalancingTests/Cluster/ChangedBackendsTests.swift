@@ -5,7 +5,7 @@ import Testing
 
 /// A clustered pool whose backend list changes or differs between members.
 @Suite struct ChangedBackendsTests {
-    private let members = ["a", "b", "c"].map { WaterFilling.Member(name: $0) }
+    private let members = ["a", "b", "c"].map { ClusterLoadEstimator.Member(name: $0) }
 
     private func backend(_ name: String, _ load: BackendLoad, max: Int? = nil) -> PickTable.Backend {
         PickTable.Backend(name: name, weight: 1, isUsable: true, load: load, maxConnections: max)
@@ -16,7 +16,7 @@ import Testing
         let before = [backend("x", loads[0], max: 9), backend("y", loads[1], max: 9)]
         var old = PoolCoordinator(node: "a", backends: before)
         old.setMembers(members)
-        let told = [3, 5].enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
+        let told = [3, 5].enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
         for member in ["b", "c"] { old.receive(.init(counts: told, arrivalRate: 9), from: member, now: .seconds(1)) }
         _ = old.publish(now: .seconds(1))
         for _ in 0..<4 { loads[1].increment() }
@@ -25,9 +25,9 @@ import Testing
         let after = [backend("z", loads[2], max: 9), backend("y", loads[1], max: 9)]
         var new = PoolCoordinator(node: "a", backends: after)
         new.inheritState(from: old, indices: [nil, 1], members: members, now: .seconds(1))
-        #expect(new.policy.isCoordinated && new.policy.nodeCount == 3)
-        #expect([new.policy.reportedPeerInFlight(0), new.policy.reportedPeerInFlight(1)] == [0, 10])
-        #expect(new.policy.estimatedPeerInFlight == [0, 10])
+        #expect(new.loadEstimator.isCoordinated && new.loadEstimator.nodeCount == 3)
+        #expect([new.loadEstimator.reportedPeerInFlight(0), new.loadEstimator.reportedPeerInFlight(1)] == [0, 10])
+        #expect(new.loadEstimator.estimatedPeerInFlight == [0, 10])
         // The next report counts exactly the four picks since the last one.
         let rate = new.publish(now: .seconds(2)).report.arrivalRate
         #expect(rate == 4)
@@ -41,9 +41,9 @@ import Testing
         var new = PoolCoordinator(node: "a", backends: after)
         new.inheritState(from: old, indices: after.map { _ in nil }, members: members, now: .seconds(1))
         new.refresh(now: .seconds(2))
-        #expect(new.policy.isCoordinated && new.policy.estimatedPeerInFlight == after.map { _ in 0 })
+        #expect(new.loadEstimator.isCoordinated && new.loadEstimator.estimatedPeerInFlight == after.map { _ in 0 })
         new.receive(.init(counts: [.init(backend: 8, inFlight: 3)]), from: "b", now: .seconds(2))
-        #expect(new.policy.reportedPeerInFlight(8) == 3)
+        #expect(new.loadEstimator.reportedPeerInFlight(8) == 3)
     }
 
     @Test(arguments: [1, 2, 7, 100])

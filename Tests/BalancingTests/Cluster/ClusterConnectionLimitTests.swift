@@ -22,7 +22,7 @@ import Testing
         let nodes = SimulatedNode.cluster(count, .leastConnections, [backend("only", maxConnections: max)], seed: seed)
         var random = FastGenerator(seed: seed)
         let offsets = nodes.map { _ in random.below(100) }
-        var packets: [(at: Int, from: Int, to: Int, report: WaterFilling.Report)] = []
+        var packets: [(at: Int, from: Int, to: Int, report: ClusterLoadEstimator.Report)] = []
         var ends: [(at: Int, node: Int)] = []
         var outcome = Outcome()
         nodes.exchangeReports(at: 0)

@@ -4,9 +4,9 @@ import Testing
 @testable import Balancing
 
 @Suite struct CoordinatedPickTests {
-    private func report(_ counts: [Int], rate: Double = 0) -> WaterFilling.Report {
-        let counts = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
-        return WaterFilling.Report(counts: counts, arrivalRate: rate)
+    private func report(_ counts: [Int], rate: Double = 0) -> ClusterLoadEstimator.Report {
+        let counts = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
+        return ClusterLoadEstimator.Report(counts: counts, arrivalRate: rate)
     }
 
     private func backends(_ weights: [Int], maxConnections: Int? = nil) -> [PickTable.Backend] {
@@ -31,7 +31,7 @@ import Testing
         node.receive(report, from: "node-1", at: 0)
         node.refresh(at: 0)
         _ = node.publish(at: 0)
-        let (targets, ranks) = (node.coordinator.policy.targets, node.coordinator.policy.tieBreakRanks)
+        let (targets, ranks) = (node.coordinator.loadEstimator.targets, node.coordinator.loadEstimator.tieBreakRanks)
         for _ in 0..<20 {
             let tried = (0..<random.below(TriedIndices.capacity + 1)).map { _ in random.below(weights.count) }
             let inFlight = node.inFlight
@@ -41,7 +41,7 @@ import Testing
             }
             // The score for a tie-breaking draw from 0 to 1.
             func score(_ index: Int, draw: Float) -> Float {
-                (Float(inFlight[index]) + TieBreaker.tie((Float(ranks[index]) + draw) / 3)) / targets[index]
+                (Float(inFlight[index]) + TieBreaker.tieBreakValue((Float(ranks[index]) + draw) / 3)) / targets[index]
             }
             let best = open.filter { targets[$0] > 0 }.map { score($0, draw: 1) }.min()
             switch node.acquire(tried: tried) {
@@ -121,7 +121,7 @@ import Testing
         let node = node(backends([1, 1, 1, 1], maxConnections: 8))
         node.receive(report([7, 0, 5, 0]), from: "node-1", at: 0)
         node.refresh(at: 0)
-        #expect(node.coordinator.policy.targets.map { $0 > 0 } == [false, true, false, true])
+        #expect(node.coordinator.loadEstimator.targets.map { $0 > 0 } == [false, true, false, true])
         #expect(node.acquire(tried: [1, 3]) != .full)
         while node.acquire(tried: [0, 2]) != .full {}
         // This node gets four of the eight slots at each backend that the peer does not use, and half of the free slots
@@ -138,7 +138,7 @@ import Testing
         node.setMembers(["node-0", "node-1"])
         node.receive(report(Array(repeating: 0, count: count)), from: "node-1", at: 0)
         node.refresh(at: 0)
-        let ranks = node.coordinator.policy.tieBreakRanks
+        let ranks = node.coordinator.loadEstimator.tieBreakRanks
         let first = ranks.indices.filter { ranks[$0] == (ranks.contains(0) ? 0 : 1) }
         let counts = node.counts(picks: 500 * first.count)
         // Allow five standard deviations among the first-ranked backends. The rest get nothing.
@@ -156,7 +156,7 @@ import Testing
         nodes.exchangeReports(at: 0)
         // With ten picks each, a node uses backends where it ranks first as long as any are free.
         for node in nodes {
-            for _ in 0..<node.coordinator.policy.tieBreakRanks.count(where: { $0 == 0 }) { node.pick() }
+            for _ in 0..<node.coordinator.loadEstimator.tieBreakRanks.count(where: { $0 == 0 }) { node.pick() }
         }
         #expect(nodes.inFlight == Array(repeating: 1, count: 40))
     }

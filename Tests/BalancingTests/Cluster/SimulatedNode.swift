@@ -76,14 +76,14 @@ final class SimulatedNode {
     }
 
     func setMembers(_ names: [String]) {
-        coordinator.setMembers(names.map { WaterFilling.Member(name: $0) })
+        coordinator.setMembers(names.map { ClusterLoadEstimator.Member(name: $0) })
     }
 
-    func publish(at milliseconds: Int) -> WaterFilling.Report {
+    func publish(at milliseconds: Int) -> ClusterLoadEstimator.Report {
         coordinator.publish(now: .milliseconds(milliseconds)).report
     }
 
-    func receive(_ report: WaterFilling.Report, from member: String, at milliseconds: Int) {
+    func receive(_ report: ClusterLoadEstimator.Report, from member: String, at milliseconds: Int) {
         coordinator.receive(report, from: member, now: .milliseconds(milliseconds))
     }
 

@@ -14,7 +14,7 @@ import Testing
         }
         let far = (0..<far).map { number in
             var far = backend("far-\(number)", maxConnections: max)
-            far.isNear = false
+            far.isInLocalZone = false
             return far
         }
         let shared = min(near.count, far.count)
@@ -22,18 +22,20 @@ import Testing
     }
 
     private func nearPart(_ pool: TestPool, picks: Int) -> Int {
-        zip(pool.counts(picks: picks), pool.backends).reduce(0) { $0 + ($1.1.isNear ? $1.0 : 0) }
+        zip(pool.counts(picks: picks), pool.backends).reduce(0) { $0 + ($1.1.isInLocalZone ? $1.0 : 0) }
     }
 
     @Test func near_backends_are_determined_by_zone() {
-        #expect(ZoneTrafficSplit.isNear(zones: ["a", "b", nil, "a"], localZone: "a") == [true, false, false, true])
-        #expect(ZoneTrafficSplit.isNear(zones: ["a", "b"], localZone: nil) == [true, true])
-        #expect(ZoneTrafficSplit.isNear(zones: ["a", "b"], localZone: "") == [true, true])
         #expect(
-            ZoneTrafficSplit.isNear(zones: ["a", nil], localZone: "c") == [true, true],
+            ZoneTrafficSplit.localZoneFlags(zones: ["a", "b", nil, "a"], localZone: "a") == [true, false, false, true]
+        )
+        #expect(ZoneTrafficSplit.localZoneFlags(zones: ["a", "b"], localZone: nil) == [true, true])
+        #expect(ZoneTrafficSplit.localZoneFlags(zones: ["a", "b"], localZone: "") == [true, true])
+        #expect(
+            ZoneTrafficSplit.localZoneFlags(zones: ["a", nil], localZone: "c") == [true, true],
             "no backend there: all are as far"
         )
-        #expect(ZoneTrafficSplit.isNear(zones: [nil, nil], localZone: "a") == [true, true])
+        #expect(ZoneTrafficSplit.localZoneFlags(zones: [nil, nil], localZone: "a") == [true, true])
     }
 
     @Test(arguments: nonHashAlgorithms) func local_zone_is_preferred(algorithm: BalancingAlgorithm) {
@@ -67,7 +69,7 @@ import Testing
     @Test func reduced_weight_reduces_zone_capacity() {
         let pool = TestPool(.roundRobin, backends(near: 4, far: 4))
         pool.update { backends in
-            for index in backends.indices where backends[index].isNear { backends[index].share = 0.5 }
+            for index in backends.indices where backends[index].isInLocalZone { backends[index].share = 0.5 }
         }
         #expect(nearPart(pool, picks: 1000) == 700)
     }
@@ -76,14 +78,14 @@ import Testing
     func full_or_unhealthy_zone_fails_over(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, backends(near: 2, far: 2, max: 3))
         for _ in 0..<6 { _ = pool.acquire() }
-        #expect(zip(pool.inFlight, pool.backends).allSatisfy { $0 == ($1.isNear ? 3 : 0) })
+        #expect(zip(pool.inFlight, pool.backends).allSatisfy { $0 == ($1.isInLocalZone ? 3 : 0) })
         for _ in 0..<6 { #expect(pool.acquire() != .full) }
         #expect(pool.inFlight == [3, 3, 3, 3])
         #expect(pool.acquire() == .full)
         let dead = TestPool(algorithm, backends(near: 2, far: 2, usableNear: 0))
         #expect(nearPart(dead, picks: 100) == 0)
         dead.update { backends in
-            for index in backends.indices { backends[index].isUsable = backends[index].isNear }
+            for index in backends.indices { backends[index].isUsable = backends[index].isInLocalZone }
         }
         #expect(nearPart(dead, picks: 100) == 100)
     }
@@ -91,10 +93,10 @@ import Testing
     @Test(arguments: nonHashAlgorithms)
     func a_retry_leaves_the_zone_when_all_of_it_was_tried(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, backends(near: 2, far: 2))
-        let near = pool.backends.indices.filter { pool.backends[$0].isNear }
+        let near = pool.backends.indices.filter { pool.backends[$0].isInLocalZone }
         for _ in 0..<20 {
             #expect(pool.pick(tried: [near[0]]) == near[1])
-            #expect(pool.pick(tried: near).map { pool.backends[$0].isNear } == false)
+            #expect(pool.pick(tried: near).map { pool.backends[$0].isInLocalZone } == false)
             #expect(pool.acquire(tried: [0, 1, 2, 3]) == .none)
         }
     }
@@ -108,21 +110,24 @@ import Testing
     @Test func each_tier_has_targets_of_its_own() {
         let nodes = SimulatedNode.cluster(2, .leastConnections, backends(near: 10, far: 5, usableNear: 5))
         let node = nodes[0]
-        let far = node.backends.indices.filter { !node.backends[$0].isNear }
+        let far = node.backends.indices.filter { !node.backends[$0].isInLocalZone }
         // The peer has high load at one far backend and at all near ones.
         let counts = node.backends.indices.map { index in
-            WaterFilling.Report.Count(backend: index, inFlight: index == far[0] || node.backends[index].isNear ? 40 : 0)
+            ClusterLoadEstimator.Report.Count(
+                backend: index,
+                inFlight: index == far[0] || node.backends[index].isInLocalZone ? 40 : 0
+            )
         }
-        node.receive(WaterFilling.Report(counts: counts, arrivalRate: 0), from: "node-1", at: 0)
+        node.receive(ClusterLoadEstimator.Report(counts: counts, arrivalRate: 0), from: "node-1", at: 0)
         node.refresh(at: 0)
-        let targets = node.coordinator.policy.targets
+        let targets = node.coordinator.loadEstimator.targets
         for isNear in [true, false] {
-            let tier = node.backends.indices.filter { node.backends[$0].isNear == isNear }
+            let tier = node.backends.indices.filter { node.backends[$0].isInLocalZone == isNear }
             #expect(abs(tier.reduce(0) { $0 + targets[$1] } - 1) < 1e-4)
         }
         #expect(targets[far[0]] == 0)
         let picked = node.counts(picks: 1000)
-        let stayed = node.backends.indices.reduce(0) { $0 + (node.backends[$1].isNear ? picked[$1] : 0) }
+        let stayed = node.backends.indices.reduce(0) { $0 + (node.backends[$1].isInLocalZone ? picked[$1] : 0) }
         #expect(abs(stayed - 700) <= 1)
         #expect(picked[far[0]] == 0)
         for index in picked.indices where !node.backends[index].isUsable { #expect(picked[index] == 0) }

@@ -207,7 +207,7 @@ import Testing
             SelfSignedCertificate.pem(names: [.host("a.test")], key: key, validity: 1_800_000_000...1_900_000_000)
         )
         var usual = ACMEOrderMachine.Response(status: 200, body: MockACMEServer.certificate(0))
-        usual.alternates = ["https://ca.test/gone", "https://ca.test/other", "https://ca.test/third"]
+        usual.alternateChainURLs = ["https://ca.test/gone", "https://ca.test/other", "https://ca.test/third"]
         authority.fixedResponses = [("certificate/0", usual), ("other", .init(status: 200, body: other))]
         var machine = machine()
         machine.orderRequest?.chain = end
@@ -216,9 +216,9 @@ import Testing
 
     @Test func alternate_chains_are_read_from_link_headers() {
         let field = #"<https://ca.test/dir>;rel="index", <https://ca.test/c/1>; rel="alternate""#
-        #expect(ACMEClient.alternates(field) == ["https://ca.test/c/1"])
-        #expect(ACMEClient.alternates("<https://ca.test/c/2>;rel=alternate") == ["https://ca.test/c/2"])
-        #expect(ACMEClient.alternates("nothing") == [])
+        #expect(ACMEClient.alternateChainURLs(field) == ["https://ca.test/c/1"])
+        #expect(ACMEClient.alternateChainURLs("<https://ca.test/c/2>;rel=alternate") == ["https://ca.test/c/2"])
+        #expect(ACMEClient.alternateChainURLs("nothing") == [])
     }
 
     @Test mutating func a_deleted_account_is_registered_again() {
@@ -274,17 +274,17 @@ import Testing
 
 @Suite struct TimestampTests {
     @Test func rfc_3339_and_http_dates_are_parsed() {
-        #expect(Timestamp.rfc3339("2026-12-22T19:43:03Z") == 1_797_968_583)
-        #expect(Timestamp.rfc3339("2026-12-22T21:43:03.25+02:00") == 1_797_968_583)
-        #expect(Timestamp.http("Tue, 22 Dec 2026 19:43:03 GMT") == 1_797_968_583)
+        #expect(Timestamp.parseRFC3339("2026-12-22T19:43:03Z") == 1_797_968_583)
+        #expect(Timestamp.parseRFC3339("2026-12-22T21:43:03.25+02:00") == 1_797_968_583)
+        #expect(Timestamp.parseHTTPDate("Tue, 22 Dec 2026 19:43:03 GMT") == 1_797_968_583)
     }
 
     @Test(arguments: [
         "", "2026-12-22", "2026-13-22T19:43:03Z", "2026-12-22T25:43:03Z", "2026-12-22T19:43:03", "20261222T194303Z",
     ])
     func invalid_dates_are_rejected(text: String) {
-        #expect(Timestamp.rfc3339(text) == nil)
-        #expect(Timestamp.http(text) == nil)
+        #expect(Timestamp.parseRFC3339(text) == nil)
+        #expect(Timestamp.parseHTTPDate(text) == nil)
     }
 
     @Test func a_renewal_window_is_parsed() {

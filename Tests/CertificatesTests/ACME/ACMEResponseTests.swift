@@ -77,12 +77,12 @@ import Testing
     /// Orders as ``CertificateStateMachine`` does, attempt by attempt, until there is a certificate; nil when there is none.
     private mutating func allAttempts() -> [Attempt]? {
         var (attempts, order) = ([Attempt](), String?.none)
-        for number in 1...CertificateStateMachine.failuresPerOrder + 1 {
+        for number in 1...CertificateStateMachine.maxFailuresPerOrder + 1 {
             let next = attempt(order: order)
             attempts.append(next)
             if case .issued = next.end { return attempts }
             guard case .failed(let failure) = next.end else { return nil }
-            let isOver = !failure.isTemporary || number.isMultiple(of: CertificateStateMachine.failuresPerOrder)
+            let isOver = !failure.isTemporary || number.isMultiple(of: CertificateStateMachine.maxFailuresPerOrder)
             order = isOver ? nil : next.order
         }
         return nil
@@ -237,7 +237,7 @@ import Testing
     @Test mutating func a_missing_nonce_is_reported() {
         authority.givesNonces = false
         #expect(reason(attempt(order: nil)) == "ACME server sent no nonce")
-        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.maxAttempts)
+        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.maxConsecutiveFailures)
     }
 
     @Test mutating func a_closed_account_is_reported_with_its_URL() {
@@ -260,7 +260,7 @@ import Testing
             {"type":"urn:ietf:params:acme:error:compound","detail":"two\nnames","instance":"https://ca.test/terms",
             "subproblems":[{"type":"x","detail":"forbidden","identifier":{"type":"dns","value":"a.test"}}]}
             """#
-        let problem = ACMEProblem.read(Array(text.utf8))
+        let problem = ACMEProblem.parse(Array(text.utf8))
         #expect(problem?.text == "compound: two names: a.test: forbidden: https://ca.test/terms")
     }
 }

@@ -8,7 +8,7 @@ import Testing
         let secret = Array("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n".utf8)
         let key = try #require(DNSUpdate.Key(name: "apus-key.", text: secret))
         let update = DNSUpdate(name: "_acme-challenge.www.example.com", text: "some-text", isRemoval: isRemoval)
-        return update.message(zone: "example.com", key: key, id: 0x1234, now: 1_797_968_583)
+        return update.signedMessage(zone: "example.com", key: key, id: 0x1234, now: 1_797_968_583)
             .map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
@@ -34,7 +34,7 @@ import Testing
     @Test func the_record_name_can_be_the_zone() throws {
         let key = try #require(DNSUpdate.Key(name: "k", text: Array("MDEy".utf8)))
         let update = DNSUpdate(name: "_acme-challenge.a.test", text: "t", isRemoval: false)
-        let message = update.message(zone: "_acme-challenge.a.test", key: key, id: 1, now: 1)
+        let message = update.signedMessage(zone: "_acme-challenge.a.test", key: key, id: 1, now: 1)
         // The header, the name with three labels, the type and the class; then the record, whose name points to the zone.
         let record = 12 + 24 + 4
         #expect(message[record..<record + 4] == [0xC0, 12, 0, 16])

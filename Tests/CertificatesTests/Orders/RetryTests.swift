@@ -98,7 +98,7 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 14)
         cluster.stuck = ["a.test"]
         cluster.start(0, names: ["a.test"])
-        while cluster.attempts["a.test", default: []].count < CertificateStateMachine.failuresPerOrder {
+        while cluster.attempts["a.test", default: []].count < CertificateStateMachine.maxFailuresPerOrder {
             cluster.run(.seconds(60))
         }
         #expect(cluster.orders["a.test"] == 1)
@@ -114,17 +114,17 @@ import Testing
         let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
         var machine = cluster.nodes[0].machine
         machine.desired?.challenges = [.http, .tls]
-        #expect(machine.challenges(for: job) == [.http, .tls])
+        #expect(machine.challengeTypes(for: job) == [.http, .tls])
         machine.certificates[job]?.challengeType = "tls-alpn-01"
-        #expect(machine.challenges(for: job) == [.tls, .http])
+        #expect(machine.challengeTypes(for: job) == [.tls, .http])
         #expect(machine.statuses.map(\.challengeType) == ["tls-alpn-01"])
         machine.orderStates[job] = ACMEOrderState(failures: 1, retryAt: 1)
-        #expect(machine.challenges(for: job) == [.tls])
+        #expect(machine.challengeTypes(for: job) == [.tls])
         machine.orderStates[job] = ACMEOrderState(failures: 2, retryAt: 1)
-        #expect(machine.challenges(for: job) == [.http])
+        #expect(machine.challengeTypes(for: job) == [.http])
         // An operator asks for another attempt.
         machine.orderStates[job]?.retryAt = nil
-        #expect(machine.challenges(for: job) == [.tls, .http])
+        #expect(machine.challengeTypes(for: job) == [.tls, .http])
     }
 
     @Test func a_closed_account_is_replaced() {
@@ -138,7 +138,7 @@ import Testing
         cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: url))))
         #expect(cluster.nodes[0].machine.accounts[job.authority] == nil)
         // Earlier releases treat any record with a key and a URL as an account.
-        #expect(cluster.nodes[0].machine.store.records[SharedAccount.subject(job.authority)]?.text == "{}")
+        #expect(cluster.nodes[0].machine.store.records[SharedAccount.recordKey(job.authority)]?.text == "{}")
         cluster.run(.seconds(60))
         #expect(cluster.orders[""] == 2)
         #expect(cluster.nodes[0].machine.accounts[job.authority] != nil)

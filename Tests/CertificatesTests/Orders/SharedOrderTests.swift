@@ -128,11 +128,11 @@ import Testing
         cluster.deliver(1, .renewalRequested("a.test"))
         cluster.run(.seconds(30))
         #expect(cluster.nodes[0].published.certificates == before)
-        #expect(cluster.nodes[2].machine.failingNames == ["a.test"])
+        #expect(cluster.nodes[2].machine.domainsWithFailedOrder == ["a.test"])
         cluster.broken = []
         cluster.run(.seconds(90))
         #expect(cluster.nodes[0].published.certificates != before)
-        #expect(cluster.nodes[2].machine.failingNames == [] && cluster.orders["a.test"] == 3)
+        #expect(cluster.nodes[2].machine.domainsWithFailedOrder == [] && cluster.orders["a.test"] == 3)
         cluster.run(.seconds(3_600))
         #expect(cluster.orders["a.test"] == 3)
     }
@@ -181,7 +181,7 @@ import Testing
         let together = ["a.test b.test"]
         cluster.deliver(0, .configured(.init(authority: SimulatedCluster.authority, names: together)))
         #expect(cluster.nodes[0].published.certificates.keys.sorted() == ["a.test", "b.test"])
-        #expect(cluster.nodes[0].machine.pendingNames == together)
+        #expect(cluster.nodes[0].machine.domainsWithoutCertificate == together)
         cluster.run(.seconds(20))
         cluster.broken = []
         cluster.deliver(0, .renewalRequested("b.test"))
@@ -222,10 +222,10 @@ import Testing
             """
         }
         let texts = [
-            (job.certificateSubject, certificate(number, 0)), (job.certificateSubject, certificate(0, number)),
-            (job.orderStateSubject, #"{"failures":\#(number)}"#),
-            (job.orderStateSubject, #"{"failures":0,"retryAt":\#(number)}"#),
-            (job.orderStateSubject, #"{"failures":0,"renewAt":\#(number)}"#),
+            (job.certificateRecordKey, certificate(number, 0)), (job.certificateRecordKey, certificate(0, number)),
+            (job.orderStateRecordKey, #"{"failures":\#(number)}"#),
+            (job.orderStateRecordKey, #"{"failures":0,"retryAt":\#(number)}"#),
+            (job.orderStateRecordKey, #"{"failures":0,"renewAt":\#(number)}"#),
         ]
         for (subject, text) in texts {
             for generation in [1, UInt64.max] {
@@ -264,7 +264,7 @@ import Testing
         ]
         var digests: Set<UInt64> = []
         for turn in records.indices {
-            var store = RecordStore()
+            var store = CertificateRecordStore()
             for record in records[turn...] + records[..<turn] { _ = store.store(record) }
             #expect(store.records["a"] == records[3])
             digests.insert(store.digest)
@@ -273,11 +273,11 @@ import Testing
     }
 
     @Test func a_pull_returns_missing_records_up_to_the_size_limit() {
-        var store = RecordStore()
+        var store = CertificateRecordStore()
         for number in 0..<5 { _ = store.store(record("s\(number)", 1, String(repeating: "x", count: 1_000))) }
-        let question = RecordExchange.encodeRequest(having: [store.fingerprints[0]])
-        let known = RecordExchange.hashes(of: question)
-        #expect(known == [store.fingerprints[0]])
+        let question = CertificateSyncCodec.encodeRequest(having: [store.recordHashes[0]])
+        let known = CertificateSyncCodec.decodeRequest(of: question)
+        #expect(known == [store.recordHashes[0]])
         #expect(store.missingRecords(from: known, maxSize: 1 << 20).count == 4)
         #expect(store.missingRecords(from: known, maxSize: 2_500).count == 2)
         #expect(store.missingRecords(from: known, maxSize: 1).count == 1)

@@ -63,7 +63,7 @@ struct SimulatedCluster {
     init(count: Int, seed: UInt64, isShared: Bool = true) {
         state = seed &* 2 &+ 1
         nodes = (0..<count).map {
-            Node(machine: CertificateStateMachine(localMemberName: Self.name($0), isShared: isShared))
+            Node(machine: CertificateStateMachine(localMemberName: Self.name($0), isSharedWithCluster: isShared))
         }
     }
 
@@ -84,7 +84,9 @@ struct SimulatedCluster {
     mutating func start(_ node: Int, names: [String], settings: String = "", email: String? = nil) {
         let life = nodes[node].life + 1
         let (before, disk) = (nodes[node], nodes[node].disk)
-        nodes[node] = Node(machine: .init(localMemberName: Self.name(node), isShared: before.machine.isShared))
+        nodes[node] = Node(
+            machine: .init(localMemberName: Self.name(node), isSharedWithCluster: before.machine.isSharedWithCluster)
+        )
         (nodes[node].life, nodes[node].side, nodes[node].clockError, nodes[node].disk) = (
             life, before.side, before.clockError, disk
         )
@@ -166,7 +168,7 @@ struct SimulatedCluster {
         case .question(let question, let asker):
             let (answer, effects) = nodes[node].machine.respond(moment(node), question, from: Self.name(asker))
             perform(effects, of: node)
-            let records = RecordExchange.records(of: answer)
+            let records = CertificateSyncCodec.decodeResponse(of: answer)
             send(.event(.pulled(records, from: Self.name(node))), to: asker, after: delay(1...20))
         case .step(let assignment, let stage): work(assignment, stage: stage, at: node)
         }
@@ -184,7 +186,7 @@ struct SimulatedCluster {
                 let other = nodes.firstIndex { $0.machine.localMemberName == name } ?? node
                 if canReach(other, node) {
                     send(
-                        .question(RecordExchange.encodeRequest(having: hashes), from: node),
+                        .question(CertificateSyncCodec.encodeRequest(having: hashes), from: node),
                         to: other,
                         after: delay(1...20)
                     )
@@ -218,7 +220,7 @@ struct SimulatedCluster {
         switch stage {
         case 0:
             deliver(node, .clock(Self.beginning + Int(now.components.seconds)))
-            if job.isAccount, var account = assignment.account {
+            if job.isAccountJob, var account = assignment.account {
                 account.email = nodes[node].machine.desired?.email
                 emails.append(account.email)
                 return deliver(node, .ended(job, .account(account)))
@@ -226,7 +228,7 @@ struct SimulatedCluster {
             guard nodes[node].machine.isDue(job) else { return deliver(node, .ended(job, .dropped)) }
             if assignment.order == nil { orders[job.name, default: 0] += 1 }
             attempts[job.name, default: []].append(now)
-            if job.isAccount {
+            if job.isAccountJob {
                 let email = nodes[node].machine.desired?.email
                 let account = SharedAccount(key: "key", url: "https://ca.test/account/\(node)", email: email)
                 return deliver(node, .ended(job, .account(account)))

@@ -9,7 +9,7 @@ struct CertificateSelectorTests {
     private static let names = [["shop.example"], ["shop.example"], ["*.b.example", "c.example"], ["*.b.example"]]
     private static let kinds: [CertificateKeyTypes] = [.p256, .rsa, .p256, .rsa]
 
-    private static func choice(_ ciphers: [String] = TLSCiphers.intermediate) -> CertificateSelector {
+    private static func choice(_ ciphers: [String] = TLSCiphers.mozillaIntermediate) -> CertificateSelector {
         CertificateSelector(zip(names, kinds).map { ($0, $1) }, ciphers: ciphers)
     }
 

@@ -22,13 +22,17 @@ import Testing
         mkdir(path, 0o700)
         defer { rmdir(path) }
         let files = FlakyFiles(path)
-        #expect(files.refresh() == .none)
+        #expect(files.reloadIfChanged() == .none)
         chmod(path, 0o701)
         files.isBad.withLockedValue { $0 = true }
         // The error is reported once, on the second check.
-        #expect([files.refresh(), files.refresh(), files.refresh()] == [.none, .rejected("a: bad"), .none])
+        #expect(
+            [files.reloadIfChanged(), files.reloadIfChanged(), files.reloadIfChanged()] == [
+                .none, .rejected("a: bad"), .none,
+            ]
+        )
         files.isBad.withLockedValue { $0 = false }
-        #expect([files.refresh(), files.refresh()] == [.reloaded, .none])
+        #expect([files.reloadIfChanged(), files.reloadIfChanged()] == [.reloaded, .none])
     }
 
     @Test func descriptor_exhaustion_has_a_specific_remedy() {

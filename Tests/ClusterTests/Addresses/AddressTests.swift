@@ -58,18 +58,18 @@ struct AddressTests {
         for other in own where !other.isLoopback {
             // A local address is its own source address. Here it stands in for a remote seed.
             let found = LocalGossipAddresses(bound: bound, advertise: nil, seeds: own, isOnThisHost: { $0 != other })
-            #expect(try #require(found).reason == .routeToSeed)
+            #expect(try #require(found).selectionReason == .routeToSeed)
             #expect(found?.advertised == other)
             let here = LocalGossipAddresses(bound: bound, advertise: nil, seeds: [other], isOnThisHost: { _ in true })
-            #expect(try #require(here).reason == .localSeed)
+            #expect(try #require(here).selectionReason == .localSeed)
             #expect(here?.advertised == other)
         }
         let loopback = try #require(try self.own("0.0.0.0", seeds: [self.peer("127.0.0.1")]))
-        #expect(loopback.reason == .defaultRoute)
+        #expect(loopback.selectionReason == .defaultRoute)
         // An IPv4 socket has no route to an IPv6 seed.
-        #expect(try self.own("0.0.0.0", seeds: [self.peer("2001:db8::1")])?.reason == .defaultRoute)
-        #expect(try self.own("10.0.0.5")?.reason == .configured)
-        #expect(try self.own("0.0.0.0", advertise: "192.0.2.9")?.reason == .configured)
+        #expect(try self.own("0.0.0.0", seeds: [self.peer("2001:db8::1")])?.selectionReason == .defaultRoute)
+        #expect(try self.own("10.0.0.5")?.selectionReason == .configured)
+        #expect(try self.own("0.0.0.0", advertise: "192.0.2.9")?.selectionReason == .configured)
     }
 
     @Test("a node's own addresses are known")
@@ -99,8 +99,8 @@ struct AddressTests {
     func follows(before: String, after: String, host: [String], expected: String) throws {
         let bytes = Set(try host.map { try self.peer($0).bytes })
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
-        let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), reason: .defaultRoute)
-        let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), reason: .defaultRoute)
+        let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), selectionReason: .defaultRoute)
+        let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), selectionReason: .defaultRoute)
         #expect(try new.preferringPrevious(old, hostAddresses: bytes).allAdvertised == [self.peer(expected)])
     }
 
@@ -108,17 +108,27 @@ struct AddressTests {
     func followsBoth() throws {
         let bound = try SocketAddress(ipAddress: "::", port: 7_946)
         let (four, six, next) = (try self.peer("10.0.0.1"), try self.peer("fd00::1"), try self.peer("fd00::2"))
-        let old = LocalGossipAddresses(bound: bound, advertised: four, secondary: six, reason: .defaultRoute)
-        let moved = LocalGossipAddresses(bound: bound, advertised: next, secondary: four, reason: .defaultRoute)
+        let old = LocalGossipAddresses(bound: bound, advertised: four, secondary: six, selectionReason: .defaultRoute)
+        let moved = LocalGossipAddresses(
+            bound: bound,
+            advertised: next,
+            secondary: four,
+            selectionReason: .defaultRoute
+        )
         #expect(
             moved.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertised == [
                 four, six,
             ]
         )
         #expect(moved.preferringPrevious(old, hostAddresses: [four.bytes, next.bytes]).allAdvertised == [four, next])
-        let alone = LocalGossipAddresses(bound: bound, advertised: next, reason: .defaultRoute)
+        let alone = LocalGossipAddresses(bound: bound, advertised: next, selectionReason: .defaultRoute)
         #expect(alone.preferringPrevious(old, hostAddresses: [next.bytes]).allAdvertised == [next])
-        let better = LocalGossipAddresses(bound: bound, advertised: next, secondary: four, reason: .routeToSeed)
+        let better = LocalGossipAddresses(
+            bound: bound,
+            advertised: next,
+            secondary: four,
+            selectionReason: .routeToSeed
+        )
         #expect(
             better.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertised == [
                 next, four,
@@ -178,13 +188,13 @@ struct SeedTableTests {
         var table = SeedTable(self.seeds)
         #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
         #expect(table.hasUnresolvedSeeds)
-        let missing = table.receive(
+        let missing = table.applyLookupResult(
             .init(addresses: [.failure(Failure(text: "x")), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
         )
         #expect(missing.map(\.reason) == ["x", "y"])
         #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
-        _ = table.receive(
+        _ = table.applyLookupResult(
             .init(addresses: [.success([try self.peer("10.0.0.2")]), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
         )
@@ -195,14 +205,14 @@ struct SeedTableTests {
     @Test("addresses survive a failed lookup and follow a changed one")
     func remembers() throws {
         var table = SeedTable(self.seeds)
-        _ = table.receive(
+        _ = table.applyLookupResult(
             .init(
                 addresses: [.success([try self.peer("10.0.0.2")]), .success([try self.peer("10.0.0.3")])],
                 hostAddresses: []
             ),
             now: .zero
         )
-        _ = table.receive(
+        _ = table.applyLookupResult(
             .init(addresses: [.failure(Failure(text: "x")), .success([try self.peer("10.0.0.4")])], hostAddresses: []),
             now: .zero
         )
@@ -213,9 +223,12 @@ struct SeedTableTests {
     func leavesOut() throws {
         var table = SeedTable(self.seeds)
         let addresses = try ["10.0.0.1", "2001:db8::1", "0.0.0.0", "10.0.0.2", "10.0.0.2"].map { try self.peer($0) }
-        _ = table.receive(.init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []), now: .zero)
+        _ = table.applyLookupResult(
+            .init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []),
+            now: .zero
+        )
         #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2")])
-        _ = table.receive(
+        _ = table.applyLookupResult(
             .init(addresses: [.success([addresses[0]]), .success([addresses[0]])], hostAddresses: []),
             now: .zero
         )
@@ -226,12 +239,15 @@ struct SeedTableTests {
     func ownSeed() throws {
         var table = SeedTable(self.seeds)
         let (own, other) = (try self.peer("10.0.0.1"), try self.peer("10.0.0.2"))
-        _ = table.receive(
+        _ = table.applyLookupResult(
             .init(addresses: [.success([own]), .success([other])], hostAddresses: [own.bytes]),
             now: .zero
         )
         #expect(table.isOnThisHost(own) && !table.isOnThisHost(other))
-        _ = table.receive(.init(addresses: [.success([own]), .success([other])], hostAddresses: []), now: .zero)
+        _ = table.applyLookupResult(
+            .init(addresses: [.success([own]), .success([other])], hostAddresses: []),
+            now: .zero
+        )
         #expect(table.isOnThisHost(own) && !table.isOnThisHost(other))
     }
 

@@ -92,7 +92,7 @@ final class TestNode: Sendable {
             stateDirectory: stateDirectory
         )
         settings.gossip = gossip
-        settings.lookup = lookup
+        settings.seedLookupOptions = lookup
         var hooks = ClusterHooks()
         let (observed, load, healthReports) = (self.observed, self.load, self.healthReports)
         hooks.onViewChanged = { view in observed.change { $0.views.append(view) } }

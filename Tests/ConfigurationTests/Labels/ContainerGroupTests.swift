@@ -11,7 +11,7 @@ import Testing
         Container(
             name: name,
             labels: labels,
-            networks: [.init(name: "proxy", address: "172.19.0.\(created)", isShared: true)],
+            networks: [.init(name: "proxy", address: "172.19.0.\(created)", isSharedWithNode: true)],
             ports: [80],
             isReady: true,
             creationTime: created
@@ -90,9 +90,9 @@ import Testing
     // MARK: Networks
 
     private static let networks = [
-        Container.Network(name: "shop_back", address: "172.20.0.9", isShared: false),
-        Container.Network(name: "shop_front", address: "172.21.0.9", isShared: true),
-        Container.Network(name: "shop_late", address: "172.22.0.9", isShared: true),
+        Container.Network(name: "shop_back", address: "172.20.0.9", isSharedWithNode: false),
+        Container.Network(name: "shop_front", address: "172.21.0.9", isSharedWithNode: true),
+        Container.Network(name: "shop_late", address: "172.22.0.9", isSharedWithNode: true),
     ]
 
     @Test(arguments: [

@@ -50,7 +50,9 @@ extension Container {
         return Self(
             name: "shop-web-\(number)",
             labels: compose.merging(labels) { _, label in label },
-            networks: networks ?? [Network(name: "shop_default", address: "172.18.0.\(number)", isShared: true)],
+            networks: networks ?? [
+                Network(name: "shop_default", address: "172.18.0.\(number)", isSharedWithNode: true)
+            ],
             ports: ports,
             isReady: isReady,
             creationTime: number

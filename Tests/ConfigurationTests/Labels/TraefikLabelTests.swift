@@ -283,7 +283,7 @@ import Testing
         let authelia = Container(
             name: "authelia",
             labels: ["traefik.http.middlewares.auth.forwardauth.address": address],
-            networks: [.init(name: "proxy", address: "172.19.0.5", isShared: true)],
+            networks: [.init(name: "proxy", address: "172.19.0.5", isSharedWithNode: true)],
             ports: [],
             isReady: true,
             creationTime: 9

@@ -19,13 +19,13 @@ import Testing
         }
     }
 
-    private func limits(_ ca: CA, _ lists: [UInt8]...) throws -> [CRLStore.Limitation] {
+    private func limits(_ ca: CA, _ lists: [UInt8]...) throws -> [CRLStore.IncompleteReason] {
         let read = try CRLStore(Array(lists.joined()), of: [try ca.certificate()])
-        return read.caStatuses.flatMap(\.limitations)
+        return read.caStatuses.flatMap(\.incompleteReasons)
     }
 
     /// Extensions that make a CRL incomplete, with the expected limitation.
-    private static let partial: [([UInt8], CRLStore.Limitation)] = [
+    private static let partial: [([UInt8], CRLStore.IncompleteReason)] = [
         (CA.changes(since: 1), .delta),
         (CA.scope([0x82, 1, 0xFF]), .onlyCACerts),
         (CA.scope([0x85, 1, 0xFF]), .onlyAttributeCerts),
@@ -38,7 +38,7 @@ import Testing
     ]
 
     @Test(arguments: partial)
-    func an_incomplete_CRL_revokes_but_admits_nobody(part: [UInt8], limit: CRLStore.Limitation) throws {
+    func an_incomplete_CRL_revokes_but_admits_nobody(part: [UInt8], limit: CRLStore.IncompleteReason) throws {
         let ca = try CA("Clients")
         let entries = [CA.entry(Self.bad)]
         #expect(try self.admitted(ca, [ca.list([], [part])]) == [])
@@ -144,7 +144,7 @@ import Testing
         }
         #expect(try admitted(ca) == [1, Self.bad])
         #expect(try admitted(other) == [2, 3])
-        #expect(read.caStatuses.flatMap(\.limitations) == [])
+        #expect(read.caStatuses.flatMap(\.incompleteReasons) == [])
     }
 
     @Test(arguments: [[], [[1], [2]]] as [[[UInt8]]])
@@ -183,7 +183,7 @@ import Testing
         #expect(!users.accepts(client, now: Self.now))
         #expect(users.accepts(try root.client(Self.good), now: Self.now))
         #expect(users.caStatuses.map { $0.nextUpdate == nil } == [true, false])
-        #expect(users.caStatuses.map(\.limitations) == [[.onlyUserCerts], []])
+        #expect(users.caStatuses.map(\.incompleteReasons) == [[.onlyUserCerts], []])
     }
 
     @Test func cross_signed_CAs_need_a_root() throws {

@@ -95,7 +95,7 @@ import Testing
         #expect(!lists.accepts(Self.bytes(Self.bad), now: Self.now))
         // Certificates presented directly under the root are still rejected.
         #expect(!lists.accepts(Self.bytes(Self.clients), now: Self.now))
-        #expect(lists.caStatuses.map(\.isUnchecked) == [true, false])
+        #expect(lists.caStatuses.map(\.skipsRevocationCheck) == [true, false])
         #expect(lists.caStatuses.map { $0.nextUpdate == nil } == [true, false])
         // A root that is not configured is not checked.
         let alone = try CRLStore(Self.bytes(Self.clientsList), of: [Self.bytes(Self.clients)])

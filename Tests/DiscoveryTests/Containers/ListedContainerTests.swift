@@ -32,7 +32,7 @@ import Testing
                 Container(
                     name: "shop-web-1",
                     labels: ["apus.route.match.host": "shop.test"],
-                    networks: [.init(name: "shop_default", address: "172.18.0.2", isShared: true)],
+                    networks: [.init(name: "shop_default", address: "172.18.0.2", isSharedWithNode: true)],
                     ports: [80],
                     isReady: true,
                     creationTime: 1_766_500_000
@@ -65,8 +65,8 @@ import Testing
         #expect(
             Self.containers(Self.element(networks: networks))?.map(\.networks) == [
                 [
-                    .init(name: "a", address: "fd00::2", isShared: false),
-                    .init(name: "b", address: "172.18.0.3", isShared: true),
+                    .init(name: "a", address: "fd00::2", isSharedWithNode: false),
+                    .init(name: "b", address: "172.18.0.3", isSharedWithNode: true),
                 ]
             ]
         )

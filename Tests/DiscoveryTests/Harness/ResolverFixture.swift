@@ -19,7 +19,7 @@ final class ResolverFixture: Sendable {
         hosts: String = "",
         file: String = "search .\n",
         timeout: Duration = .seconds(10),
-        system: @escaping SystemLookup.Search = { _ in [] }
+        system: @escaping SystemLookup.BlockingResolve = { _ in [] }
     ) throws {
         var template = Array("/tmp/apus-names-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else { throw TestFailure("mkdtemp: \(errno)") }
@@ -56,7 +56,7 @@ final class ResolverFixture: Sendable {
     /// Resolves a CNAME, keeping the fixture alive.
     func alias(of name: String) async -> String? {
         defer { withExtendedLifetime(self) {} }
-        return await resolver.alias(of: name)
+        return await resolver.cnameTarget(of: name)
     }
 
     /// Resolves SRV records, keeping the fixture alive.

@@ -6,7 +6,7 @@ import Testing
 @Suite("Cached lists")
 struct CachedListTests {
     private static let start = ContinuousClock.now
-    private static let hold = StaleListPolicy(empty: .seconds(60), failed: .seconds(600))
+    private static let hold = StaleListPolicy(holdWhileEmpty: .seconds(60), holdWhileFailing: .seconds(600))
 
     /// Records results at the given seconds and returns the list in use after each.
     private func values(_ answers: [(Int, DiscoveryResult<Int>)], hold: StaleListPolicy = hold) -> [[Int]] {
@@ -26,7 +26,9 @@ struct CachedListTests {
         let answers = [(0, Self.some), (10, Self.none), (69, Self.none), (70, Self.none)]
         #expect(values(answers) == [[1, 2], [1, 2], [1, 2], []])
         #expect(values([(0, Self.some), (1, .found([], lifetime: .zero)), (61, Self.none)]) == [[1, 2], [1, 2], []])
-        #expect(values([(0, Self.some), (1, Self.none)], hold: StaleListPolicy(empty: .zero)) == [[1, 2], []])
+        #expect(
+            values([(0, Self.some), (1, Self.none)], hold: StaleListPolicy(holdWhileEmpty: .zero)) == [[1, 2], []]
+        )
     }
 
     @Test("a failure does not count as an empty result")
@@ -40,7 +42,7 @@ struct CachedListTests {
                 2, 2, 2, 0,
             ]
         )
-        let forEver = StaleListPolicy(empty: .zero, failed: nil)
+        let forEver = StaleListPolicy(holdWhileEmpty: .zero, holdWhileFailing: nil)
         #expect(values([(0, Self.some), (1, Self.failed), (1 << 30, Self.failed)], hold: forEver).last == [1, 2])
     }
 
@@ -49,7 +51,7 @@ struct CachedListTests {
         let answers = [(0, Self.some), (10, Self.none), (60, Self.some), (80, Self.none), (139, Self.none)]
         #expect(values(answers).last == [1, 2])
         var list = CachedList<Int>()
-        #expect(!list.hasResult)
+        #expect(!list.hasCompletedLookup)
         func changes(with answer: DiscoveryResult<Int>) -> Bool {
             list.receive(answer, at: Self.start, hold: Self.hold)
         }
@@ -58,7 +60,7 @@ struct CachedListTests {
         #expect(!changes(with: Self.failed))
         #expect(changes(with: Self.some))
         #expect(list.problem == nil)
-        #expect(list.confirmedAt == Self.start)
+        #expect(list.lastSuccessTime == Self.start)
         #expect(!changes(with: Self.some))
     }
 }

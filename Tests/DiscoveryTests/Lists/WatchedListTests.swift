@@ -6,10 +6,10 @@ import Testing
 @Suite("Lookup scheduling")
 struct WatchedListTests {
     private let start = ContinuousClock.now
-    private let hold = StaleListPolicy(empty: .seconds(60), failed: nil)
+    private let hold = StaleListPolicy(holdWhileEmpty: .seconds(60), holdWhileFailing: nil)
 
     private func watched(_ keys: Set<String> = ["a"]) -> WatchedLists<String, Int> {
-        var lists = WatchedLists<String, Int>(interval: .seconds(1)...(.seconds(10)), hold: hold)
+        var lists = WatchedLists<String, Int>(lookupIntervalRange: .seconds(1)...(.seconds(10)), stalePolicy: hold)
         lists.setRequired(keys, for: "pool", at: start)
         return lists
     }
@@ -119,7 +119,7 @@ struct WatchedListTests {
         #expect(lists.takeDueKeys(at: start + .seconds(30), limit: 1) == [])
         lists.setRequired(["a"], for: "other", at: start + .seconds(30))
         #expect(lists["a"]?.cached.values == [1])
-        #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, jitter: 0).pools == ["other"])
+        #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, jitter: 0).affectedPools == ["other"])
         lists.setRequired([], for: "other", at: start + .seconds(40))
         _ = lists.takeDueKeys(at: start + .seconds(101), limit: 1)
         #expect(lists["a"]?.cached.values == nil)

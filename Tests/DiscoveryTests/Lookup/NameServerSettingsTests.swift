@@ -19,14 +19,14 @@ import Testing
             """
         let settings = NameServerSettings(text)
         #expect(settings.servers == ["10.0.0.2:53", "[fd00::2]:53", "[fe80::2%eth0]:53"])
-        #expect(settings.domains == ["default.svc.cluster.local", "svc.cluster.local"])
+        #expect(settings.searchDomains == ["default.svc.cluster.local", "svc.cluster.local"])
         #expect(settings.ndots == 5 && settings.timeout == .seconds(3) && settings.attempts == 4)
         #expect(settings.rotatesServers && settings.usesTCP)
     }
 
     @Test func defaultsToLocalhost() {
         let settings = NameServerSettings("", host: "lb-1.example.com")
-        #expect(settings.servers == ["127.0.0.1:53"] && settings.domains == ["example.com"])
+        #expect(settings.servers == ["127.0.0.1:53"] && settings.searchDomains == ["example.com"])
         #expect(settings.ndots == 1 && settings.timeout == .seconds(1) && settings.attempts == 2)
         #expect(!settings.rotatesServers && !settings.usesTCP)
     }
@@ -39,10 +39,10 @@ import Testing
     @Test func theEnvironmentWins() {
         let settings = NameServerSettings(
             "search a.test\noptions ndots:2\n",
-            domains: "b.test c.test",
+            searchDomains: "b.test c.test",
             options: "ndots:3"
         )
-        #expect(settings.domains == ["b.test", "c.test"] && settings.ndots == 3)
+        #expect(settings.searchDomains == ["b.test", "c.test"] && settings.ndots == 3)
     }
 
     @Test(arguments: [
@@ -51,6 +51,6 @@ import Testing
     ])
     func shortNamesAreLookedForInDomainsFirst(name: String, candidates: [String]) {
         let settings = NameServerSettings("search a.test b.test\noptions ndots:2\n")
-        #expect(settings.candidates(for: name) == candidates)
+        #expect(settings.searchCandidates(for: name) == candidates)
     }
 }

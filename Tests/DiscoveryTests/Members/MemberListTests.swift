@@ -6,7 +6,7 @@ import Testing
 @Suite("Lists from peers")
 struct MemberListTests {
     private static let start = ContinuousClock.now
-    private static let hold = StaleListPolicy(empty: .seconds(60), failed: .seconds(600))
+    private static let hold = StaleListPolicy(holdWhileEmpty: .seconds(60), holdWhileFailing: .seconds(600))
     private static let failed = DiscoveryResult<Int>.failed(reason: "silence")
 
     /// Records a failure at the given second, together with a peer's list of the given age.
@@ -19,7 +19,7 @@ struct MemberListTests {
     func younger() {
         var list = CachedList<Int>()
         fail(&list, at: 0, [1], age: 30)
-        #expect(list.values == [1] && list.confirmedAt == Self.start - .seconds(30))
+        #expect(list.values == [1] && list.lastSuccessTime == Self.start - .seconds(30))
         #expect(list.problem?.reason == "silence")
         fail(&list, at: 10, [2], age: 41)
         #expect(list.values == [1])

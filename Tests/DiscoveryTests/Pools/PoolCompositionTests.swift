@@ -16,18 +16,18 @@ struct PoolCompositionTests {
         var lists: DiscoveredLists {
             var lists = DiscoveredLists(Configuration.ResolverSettings())
             let now = ContinuousClock.now
-            lists.hosts.setRequired(Set(hosts.keys), for: "", at: now)
-            lists.services.setRequired(Set(services.keys), for: "", at: now)
-            lists.files.setRequired(Set(files.keys), for: "", at: now)
+            lists.hostAddresses.setRequired(Set(hosts.keys), for: "", at: now)
+            lists.srvRecords.setRequired(Set(services.keys), for: "", at: now)
+            lists.fileLists.setRequired(Set(files.keys), for: "", at: now)
             for (name, texts) in hosts {
                 let found = DiscoveryResult.found(texts.compactMap { ScopedAddress($0) }, lifetime: .zero)
-                _ = lists.hosts.receive(found, for: name, at: now, jitter: 0)
+                _ = lists.hostAddresses.receive(found, for: name, at: now, jitter: 0)
             }
             for (name, records) in services {
-                _ = lists.services.receive(.found(records, lifetime: .zero), for: name, at: now, jitter: 0)
+                _ = lists.srvRecords.receive(.found(records, lifetime: .zero), for: name, at: now, jitter: 0)
             }
             for (name, backends) in files {
-                _ = lists.files.receive(.found(backends, lifetime: .zero), for: name, at: now, jitter: 0)
+                _ = lists.fileLists.receive(.found(backends, lifetime: .zero), for: name, at: now, jitter: 0)
             }
             for (name, family) in families {
                 let place = Endpoint.host(name, port: 80)
@@ -170,7 +170,7 @@ struct PoolCompositionTests {
         ]
     )
     func weights(shares: [Int], unit: Int, weights: [Int]) {
-        #expect(PoolEntry.weights(of: shares, unit: unit) == weights)
+        #expect(PoolEntry.scaledSRVWeights(of: shares, unit: unit) == weights)
     }
 
     @Test("operators add and remove entries and single addresses")

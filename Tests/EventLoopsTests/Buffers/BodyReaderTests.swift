@@ -47,7 +47,7 @@ import Testing
             BodyReader(RequestFraming.none), BodyReader(RequestFraming.length(0)),
             BodyReader(ResponseFraming.none), BodyReader(ResponseFraming.length(0)),
         ] {
-            #expect(reader.isComplete && !reader.endsByClosing)
+            #expect(reader.isComplete && !reader.isCloseDelimited)
             let reading = self.read(reader, [Array("GET /".utf8)], as: .asReceived)
             #expect(reading == ReadResult(results: [.complete], rest: Array("GET /".utf8)))
         }
@@ -68,19 +68,19 @@ import Testing
 
     @Test func the_remaining_length_is_tracked() {
         var reader = BodyReader(ResponseFraming.length(10))
-        #expect(reader.announcedLength == 10)
+        #expect(reader.remainingContentLength == 10)
         var bytes = ByteBuffer(string: "abcd")
         #expect(reader.read(&bytes, as: .asReceived) { _ in } == .needsMore)
-        #expect(reader.announcedLength == 6 && !reader.isComplete && bytes.readableBytes == 0)
-        #expect(BodyReader(ResponseFraming.chunked).announcedLength == nil)
-        #expect(BodyReader(ResponseFraming.untilClose).announcedLength == nil)
+        #expect(reader.remainingContentLength == 6 && !reader.isComplete && bytes.readableBytes == 0)
+        #expect(BodyReader(ResponseFraming.chunked).remainingContentLength == nil)
+        #expect(BodyReader(ResponseFraming.untilClose).remainingContentLength == nil)
     }
 
     @Test(arguments: [1, 12, 13]) func a_small_rest_is_copied_when_all_of_it_is_there(available: Int) {
         var reader = BodyReader(ResponseFraming.length(12))
         var bytes = ByteBuffer(string: String("hello, worldHTTP/1.1 200 OK".prefix(available)))
         var output = ByteBuffer(string: "head, ")
-        let isCopied = reader.copyRest(&bytes, into: &output, max: 12)
+        let isCopied = reader.copyRemainingBody(&bytes, into: &output, max: 12)
         #expect(isCopied == (available >= 12))
         #expect(reader.isComplete == isCopied)
         #expect(reader.payloadBytes == (isCopied ? 12 : 0))
@@ -94,7 +94,7 @@ import Testing
             var reader = BodyReader(framing)
             var bytes = ByteBuffer(string: "0\r\n\r\n and more than that")
             let before = bytes
-            #expect(!reader.copyRest(&bytes, into: &output, max: 12))
+            #expect(!reader.copyRemainingBody(&bytes, into: &output, max: 12))
             #expect(bytes == before && output.readableBytes == 0)
         }
     }
@@ -103,7 +103,7 @@ import Testing
         var reader = BodyReader(RequestFraming.length(1 << 62))
         var bytes = ByteBuffer(string: "abcd")
         #expect(reader.read(&bytes, as: .asReceived) { _ in } == .needsMore)
-        #expect(reader.announcedLength == (1 << 62) - 4)
+        #expect(reader.remainingContentLength == (1 << 62) - 4)
     }
 
     @Test func a_close_delimited_body_is_forwarded_at_every_split() {
@@ -111,7 +111,7 @@ import Testing
         for encoding in [BodyReader.Encoding.asReceived, .plain] {
             for pieces in self.splits(of: bytes) {
                 let reader = BodyReader(ResponseFraming.untilClose)
-                #expect(reader.endsByClosing && !reader.isComplete)
+                #expect(reader.isCloseDelimited && !reader.isComplete)
                 let reading = self.read(reader, pieces, as: encoding)
                 #expect(reading.output == bytes && reading.result == .needsMore)
                 #expect(reading.payload == UInt64(bytes.count) && reading.rest.isEmpty)

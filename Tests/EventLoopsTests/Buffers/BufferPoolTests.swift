@@ -35,10 +35,10 @@ import Testing
 
     @Test func spare_buffers_have_a_limit() {
         var pool = BufferPool()
-        for _ in 0..<(BufferPool.maxSpare + 50) { pool.recycle(ByteBufferAllocator().buffer(capacity: 4_096)) }
+        for _ in 0..<(BufferPool.maxSpareBuffers + 50) { pool.recycle(ByteBufferAllocator().buffer(capacity: 4_096)) }
         var kept = 0
-        for _ in 0..<(BufferPool.maxSpare + 50) where pool.take().capacity == 4_096 { kept += 1 }
-        #expect(kept == BufferPool.maxSpare)
+        for _ in 0..<(BufferPool.maxSpareBuffers + 50) where pool.take().capacity == 4_096 { kept += 1 }
+        #expect(kept == BufferPool.maxSpareBuffers)
     }
 }
 

@@ -101,10 +101,10 @@ import Testing
             let connection = SocketConnection(to: listener.localAddress, on: loop)
             connection.delegate = recorder
             recorder.whenConnected = {
-                connection.holdHandshake(true)
+                connection.setHandshakeACKDelayed(true)
                 loop.execute {
-                    let wasOwed = connection.output.owesAcknowledgement
-                    connection.holdHandshake(false)
+                    let wasOwed = connection.output.isHandshakeACKPending
+                    connection.setHandshakeACKDelayed(false)
                     seen.succeed((wasOwed, Self.packets(of: connection.socket)))
                 }
             }

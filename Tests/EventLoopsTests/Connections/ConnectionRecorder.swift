@@ -57,7 +57,7 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
     func inputEnded() { self.record(.inputEnded) }
     func becameWritable() { self.record(.becameWritable) }
     func outputEnded() { self.record(.outputEnded) }
-    func outputBroke() { self.record(.outputBroke) }
+    func outputFailed() { self.record(.outputBroke) }
 
     func readEnded() {
         self.record(.readEnded)

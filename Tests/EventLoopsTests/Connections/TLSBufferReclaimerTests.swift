@@ -45,7 +45,7 @@ import Testing
     @Test func sent_output_is_released_after_an_idle_interval() async throws {
         let counts: [Int] = try await self.play { buffers, _ in
             let output = Self.buffer()
-            buffers.encrypted(output)
+            buffers.didEncrypt(output)
             return (0..<2).map { _ in
                 buffers.releasePagesIfIdle()
                 return Self.lost(of: output).count
@@ -57,7 +57,7 @@ import Testing
     @Test func queued_output_is_kept() async throws {
         let (queued, lost) = try await self.play { buffers, socket in
             let output = Self.buffer()
-            buffers.encrypted(output)
+            buffers.didEncrypt(output)
             socket.send(output)
             for _ in 0..<3 { buffers.releasePagesIfIdle() }
             return (socket.queuedBytes, Self.lost(of: output))
@@ -69,7 +69,7 @@ import Testing
     {
         let lost = try await self.play { buffers, _ in
             let input = Self.buffer(written: count)
-            buffers.decrypted(input)
+            buffers.didDecrypt(input)
             for _ in 0..<2 { buffers.releasePagesIfIdle() }
             return Self.lost(of: input)
         }
@@ -79,8 +79,8 @@ import Testing
     @Test func reused_buffers_are_kept() async throws {
         let (output, input) = try await self.play { buffers, _ in
             let (output, input) = (Self.buffer(), Self.buffer(written: 1))
-            buffers.encrypted(output)
-            buffers.decrypted(input)
+            buffers.didEncrypt(output)
+            buffers.didDecrypt(input)
             buffers.willEncrypt()
             buffers.willDecrypt()
             for _ in 0..<2 { buffers.releasePagesIfIdle() }
@@ -93,7 +93,7 @@ import Testing
         let wereGivenBack: [Bool] = try await self.play { buffers, _ in
             [100, 100, Self.page + 1].map { written in
                 let output = Self.buffer(written: written)
-                buffers.encrypted(output)
+                buffers.didEncrypt(output)
                 for _ in 0..<2 { buffers.releasePagesIfIdle() }
                 return !Self.lost(of: output).isEmpty
             }

@@ -14,7 +14,7 @@ import Testing
         var bytes: [UInt8] {
             switch self {
             case .smallWrite, .flushedWrite: Array("more".utf8)
-            case .largeWrite: Array(repeating: 7, count: WriteBatcher.maxWrite + 1)
+            case .largeWrite: Array(repeating: 7, count: WriteBatcher.maxWriteSize + 1)
             case .close, .closeWhenSent, .endOutput, .reset: []
             }
         }
@@ -48,7 +48,7 @@ import Testing
                     if isFlushed { connection.enqueue(bytes) } else { connection.send(bytes) }
                     connection.flush()
                 },
-                { connection in #expect(!connection.output.batched.isEmpty && !hasBytes(peer)) },
+                { connection in #expect(!connection.output.batchedWriteRange.isEmpty && !hasBytes(peer)) },
             ])
             #expect(pair.peerReceive(5) == Array("first".utf8))
         }
@@ -59,7 +59,7 @@ import Testing
             try await pair.serve([
                 { $0.send(ByteBuffer(string: "first")) },
                 { _ in usleep(UInt32(2 * WriteBatcher.maxDelay / 1_000)) },
-                { #expect($0.output.batched.isEmpty) },
+                { #expect($0.output.batchedWriteRange.isEmpty) },
             ])
             #expect(pair.peerReceive(5) == Array("first".utf8))
         }
@@ -83,7 +83,7 @@ import Testing
     /// With a small socket buffer, some are only partly accepted.
     @Test(arguments: [nil, 8_192] as [CInt?])
     func many_writes_arrive_whole_and_in_order(buffer: CInt?) async throws {
-        let writes = (0..<60).map { Self.write($0, count: WriteBatcher.maxWrite - $0) }
+        let writes = (0..<60).map { Self.write($0, count: WriteBatcher.maxWriteSize - $0) }
         try await RecordedConnection.run(buffer: buffer) { pair in
             try await pair.serve([{ for write in writes { $0.send(ByteBuffer(bytes: write)) } }])
             let all = Array(writes.joined())
@@ -96,11 +96,11 @@ import Testing
         try await RecordedConnection.run(buffer: 8_192) { pair in
             try await pair.serve([
                 { connection in
-                    let bytes = Self.write(0, count: WriteBatcher.maxWrite)
+                    let bytes = Self.write(0, count: WriteBatcher.maxWriteSize)
                     while send(connection.socket, bytes, bytes.count, CInt(MSG_DONTWAIT)) > 0 {}
                     connection.send(ByteBuffer(bytes: bytes))
                     let queued = connection.queuedBytes
-                    #expect(connection.output.batched.isEmpty && queued == connection.output.queue.byteCount)
+                    #expect(connection.output.batchedWriteRange.isEmpty && queued == connection.output.queue.byteCount)
                 }
             ])
         }

@@ -93,7 +93,7 @@ import Testing
         #expect(source.count == 0)
         #expect(loop.pollOnce() && source.count == 1)
         loop.close(socket)
-        loop.retainForIteration(source)
+        loop.retainUntilIterationEnds(source)
         #expect(!loop.pollOnce() && source.count == 1 && source.hasEnded)
     }
 

@@ -51,7 +51,7 @@ import Testing
                 self.set(index, after: Self.delay(&random))
             case 5:
                 self.deadlines[index] = nil
-                self.wheel.clear(self.entries[index])
+                self.wheel.clearDeadline(self.entries[index])
             case 6:
                 self.deadlines[index] = nil
                 self.wheel.remove(self.entries[index])
@@ -80,7 +80,7 @@ import Testing
 
         private func set(_ index: Int, after delay: UInt64) {
             self.deadlines[index] = self.now + delay
-            self.wheel.set(self.entries[index], now: self.now, after: delay)
+            self.wheel.setDeadline(self.entries[index], now: self.now, after: delay)
         }
 
         private func drawReaction(_ random: inout FastGenerator) {
@@ -97,7 +97,7 @@ import Testing
             case 3:
                 self.reaction = { [unowned self] _ in
                     self.deadlines[other] = nil
-                    self.wheel.clear(self.entries[other])
+                    self.wheel.clearDeadline(self.entries[other])
                 }
             default: self.reaction = { _ in }
             }

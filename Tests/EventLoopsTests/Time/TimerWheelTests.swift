@@ -29,7 +29,7 @@ import Testing
         for delay in [0, 1, Self.tick - 1, Self.tick, 7 * Self.tick + 3, Self.horizon - 1] {
             let wheel = self.wheel(at: now)
             let entry = Entry()
-            wheel.set(entry, now: now, after: delay)
+            wheel.setDeadline(entry, now: now, after: delay)
             wheel.advance(now: now + delay)
             #expect(entry.reached.isEmpty, "not before the deadline has passed")
             wheel.advance(now: now + delay + Self.tick)
@@ -44,7 +44,7 @@ import Testing
         let wheel = self.wheel()
         let entry = Entry()
         let delay = turns * Self.horizon + 5 * Self.tick
-        wheel.set(entry, now: 0, after: delay)
+        wheel.setDeadline(entry, now: 0, after: delay)
         var now: UInt64 = 0
         while entry.reached.isEmpty, now < 2 * delay {
             now += Self.tick
@@ -56,10 +56,10 @@ import Testing
     @Test func a_postponed_deadline_is_not_relinked_and_fires_at_its_new_time() {
         let wheel = self.wheel()
         let entry = Entry()
-        wheel.set(entry, now: 0, after: 10 * Self.tick)
+        wheel.setDeadline(entry, now: 0, after: 10 * Self.tick)
         let linked = entry.linkedTick
         for now in 1...9 {
-            wheel.set(entry, now: UInt64(now) * Self.tick, after: 10 * Self.tick)
+            wheel.setDeadline(entry, now: UInt64(now) * Self.tick, after: 10 * Self.tick)
             #expect(entry.linkedTick == linked)
         }
         for now in 1...19 { wheel.advance(now: UInt64(now) * Self.tick) }
@@ -71,8 +71,8 @@ import Testing
     @Test func an_earlier_deadline_fires_at_its_new_time() {
         let wheel = self.wheel()
         let entry = Entry()
-        wheel.set(entry, now: 0, after: 100 * Self.tick)
-        wheel.set(entry, now: 0, after: 2 * Self.tick)
+        wheel.setDeadline(entry, now: 0, after: 100 * Self.tick)
+        wheel.setDeadline(entry, now: 0, after: 2 * Self.tick)
         wheel.advance(now: 3 * Self.tick)
         #expect(entry.reached == [3 * Self.tick])
         wheel.advance(now: 200 * Self.tick)
@@ -82,13 +82,13 @@ import Testing
     @Test func a_deadline_that_was_dropped_is_not_reached_and_can_be_set_again() {
         let wheel = self.wheel()
         let entry = Entry()
-        wheel.set(entry, now: 0, after: 2 * Self.tick)
-        wheel.clear(entry)
+        wheel.setDeadline(entry, now: 0, after: 2 * Self.tick)
+        wheel.clearDeadline(entry)
         wheel.advance(now: 10 * Self.tick)
         #expect(entry.reached.isEmpty && entry.linkedTick == .max)
-        wheel.set(entry, now: 10 * Self.tick, after: 50 * Self.tick)
-        wheel.clear(entry)
-        wheel.set(entry, now: 11 * Self.tick, after: Self.tick)
+        wheel.setDeadline(entry, now: 10 * Self.tick, after: 50 * Self.tick)
+        wheel.clearDeadline(entry)
+        wheel.setDeadline(entry, now: 11 * Self.tick, after: Self.tick)
         wheel.advance(now: 13 * Self.tick)
         #expect(entry.reached == [13 * Self.tick])
     }
@@ -96,7 +96,7 @@ import Testing
     @Test func a_removed_object_is_in_no_list() {
         let wheel = self.wheel()
         let entries = (0..<5).map { _ in Entry() }
-        for entry in entries { wheel.set(entry, now: 0, after: 3 * Self.tick) }
+        for entry in entries { wheel.setDeadline(entry, now: 0, after: 3 * Self.tick) }
         for index in [2, 0, 4] { wheel.remove(entries[index]) }
         #expect(entries.map { $0.linkedTick == .max } == [true, false, true, false, true])
         wheel.advance(now: 10 * Self.tick)
@@ -110,7 +110,7 @@ import Testing
             let entries = (0..<4).map { _ in Entry() }
             for entry in entries {
                 entry.then = { _, _ in wheel.remove(entries[victim]) }
-                wheel.set(entry, now: 0, after: Self.tick)
+                wheel.setDeadline(entry, now: 0, after: Self.tick)
             }
             wheel.advance(now: 5 * Self.tick)
             let served = entries.map(\.reached.count)
@@ -125,8 +125,8 @@ import Testing
         let wheel = self.wheel()
         let (first, later) = (Entry(), Entry())
         first.then = { _, _ in wheel.remove(later) }
-        wheel.set(first, now: 0, after: Self.tick)
-        wheel.set(later, now: 0, after: 5 * Self.tick)
+        wheel.setDeadline(first, now: 0, after: Self.tick)
+        wheel.setDeadline(later, now: 0, after: 5 * Self.tick)
         wheel.advance(now: 20 * Self.tick)
         #expect(first.reached.count == 1 && later.reached.isEmpty && later.linkedTick == .max)
     }
@@ -135,8 +135,8 @@ import Testing
         let wheel = self.wheel()
         let entry = Entry()
         // One full revolution ahead, which is the slot being processed.
-        entry.then = { entry, now in wheel.set(entry, now: now, after: Self.horizon - Self.tick) }
-        wheel.set(entry, now: 0, after: 0)
+        entry.then = { entry, now in wheel.setDeadline(entry, now: now, after: Self.horizon - Self.tick) }
+        wheel.setDeadline(entry, now: 0, after: 0)
         wheel.advance(now: Self.tick)
         #expect(entry.reached == [Self.tick])
         wheel.advance(now: Self.horizon)
@@ -152,10 +152,12 @@ import Testing
             let entries = (0..<3).map { _ in Entry() }
             for (index, entry) in entries.enumerated() where index != changed {
                 entry.then = { _, now in
-                    if entries[changed].reached.isEmpty { wheel.set(entries[changed], now: now, after: 9 * Self.tick) }
+                    if entries[changed].reached.isEmpty {
+                        wheel.setDeadline(entries[changed], now: now, after: 9 * Self.tick)
+                    }
                 }
             }
-            for entry in entries { wheel.set(entry, now: 0, after: Self.tick) }
+            for entry in entries { wheel.setDeadline(entry, now: 0, after: Self.tick) }
             wheel.advance(now: 2 * Self.tick)
             wheel.advance(now: 11 * Self.tick)
             wheel.advance(now: 12 * Self.tick)
@@ -167,7 +169,9 @@ import Testing
     @Test func a_long_stall_fires_each_deadline_once() {
         let wheel = self.wheel()
         let entries = (0..<3_000).map { _ in Entry() }
-        for (index, entry) in entries.enumerated() { wheel.set(entry, now: 0, after: UInt64(index) * Self.tick) }
+        for (index, entry) in entries.enumerated() {
+            wheel.setDeadline(entry, now: 0, after: UInt64(index) * Self.tick)
+        }
         wheel.advance(now: 5_000 * Self.tick)
         #expect(entries.allSatisfy { $0.reached == [5_000 * Self.tick] })
     }
@@ -177,7 +181,7 @@ import Testing
         let eventLoop = EmbeddedEventLoop()
         let wheel = TimerWheel(eventLoop: eventLoop, now: 0)
         let entry = Entry()
-        wheel.set(entry, now: 0, after: 5 * Self.tick)
+        wheel.setDeadline(entry, now: 0, after: 5 * Self.tick)
         eventLoop.advanceTime(to: .uptimeNanoseconds(6 * Self.tick - 1))
         #expect(entry.reached.isEmpty)
         eventLoop.advanceTime(to: .uptimeNanoseconds(6 * Self.tick))
@@ -201,7 +205,7 @@ import Testing
                     promise.succeed(zip(entries, delays).map { $0.reached.count == 1 && $0.reached[0] >= start + $1 })
                     for entry in entries { entry.then = nil }
                 }
-                wheel.set(entry, now: start, after: delay)
+                wheel.setDeadline(entry, now: start, after: delay)
             }
             return promise.futureResult
         }.get()
@@ -236,9 +240,9 @@ import Testing
             // Each call takes so long that the next deadline has passed at its end.
             entry.then = { entry, now in
                 while NIODeadline.now().uptimeNanoseconds < now + 2 * Self.tick {}
-                if entry.reached.count < 100 { wheel.set(entry, now: now, after: 0) }
+                if entry.reached.count < 100 { wheel.setDeadline(entry, now: now, after: 0) }
             }
-            wheel.set(entry, now: NIODeadline.now().uptimeNanoseconds, after: 0)
+            wheel.setDeadline(entry, now: NIODeadline.now().uptimeNanoseconds, after: 0)
             #expect(write(output, "a", 1) == 1)
             return read.futureResult.assumeIsolated().map {
                 wheel.remove(entry)
@@ -254,7 +258,7 @@ import Testing
         let eventLoop = EmbeddedEventLoop()
         let wheel = TimerWheel(eventLoop: eventLoop, now: 0)
         let entry = Entry()
-        wheel.set(entry, now: 0, after: 5 * Self.tick)
+        wheel.setDeadline(entry, now: 0, after: 5 * Self.tick)
         wheel.stop()
         eventLoop.advanceTime(to: .uptimeNanoseconds(100 * Self.tick))
         #expect(entry.reached.isEmpty)

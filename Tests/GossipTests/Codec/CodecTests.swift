@@ -54,12 +54,12 @@ import Testing
         let digest = Digest(members: 1, overrides: .max)
         let payload = [UInt8].payload { writer in
             writer.ping(ping)
-            writer.response(.ack, sequence: 7)
-            writer.response(.nack, sequence: 8)
+            writer.writeResponse(.ack, sequence: 7)
+            writer.writeResponse(.nack, sequence: 8)
             writer.pingRequest(request)
             writer.digest(digest, isResponse: true)
-            writer.streamPing(ping.target)
-            writer.transferHeader(.stateRequest, 5)
+            writer.writeTCPPing(ping.target)
+            writer.writeTransferHeader(.stateRequest, 5)
         }
         #expect(
             DecodedGossipMessage.all(payload) == [
@@ -106,33 +106,33 @@ import Testing
 
     @Test func a_message_that_does_not_fit_is_left_out_whole() {
         var writer = PayloadWriter(limit: 40)
-        writer.response(.ack, sequence: 1)
+        writer.writeResponse(.ack, sequence: 1)
         let before = writer.bytes
         let isIn = writer.member(record)
         #expect(!isIn)
         #expect(writer.bytes == before)
-        writer.response(.nack, sequence: 2)
+        writer.writeResponse(.nack, sequence: 2)
         #expect(DecodedGossipMessage.all(writer.bytes) == [.ack(1), .nack(2)])
     }
 
     @Test func hundreds_of_messages_fit_into_one_payload() {
         let payload = [UInt8].payload { writer in
-            for sequence in 0..<1_000 { writer.response(.ack, sequence: UInt64(sequence)) }
+            for sequence in 0..<1_000 { writer.writeResponse(.ack, sequence: UInt64(sequence)) }
         }
         #expect(DecodedGossipMessage.all(payload) == (0..<1_000).map { .ack(UInt64($0)) })
     }
 
     @Test func unknown_kinds_are_skipped_by_their_length() {
         var payload: [UInt8] = [PayloadFormat.version, 200, 3, 1, 2, 3]
-        payload += [UInt8].payload { $0.response(.ack, sequence: 4) }.dropFirst()
+        payload += [UInt8].payload { $0.writeResponse(.ack, sequence: 4) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.unreadable(200), .ack(4)])
     }
 
     @Test func unknown_trailing_fields_are_skipped() {
-        var payload = [UInt8].payload { $0.response(.ack, sequence: 4) }
+        var payload = [UInt8].payload { $0.writeResponse(.ack, sequence: 4) }
         payload[2] += 2
         payload += [9, 9]
-        payload += [UInt8].payload { $0.response(.nack, sequence: 5) }.dropFirst()
+        payload += [UInt8].payload { $0.writeResponse(.nack, sequence: 5) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.ack(4), .nack(5)])
     }
 
@@ -150,7 +150,7 @@ import Testing
 
     @Test(arguments: 1...600) func padding_fills_up_to_the_size(size: Int) {
         var writer = PayloadWriter(limit: 1_100)
-        writer.response(.ack, sequence: 1)
+        writer.writeResponse(.ack, sequence: 1)
         writer.pad(to: size)
         #expect(writer.bytes.count <= max(size, 4) && writer.bytes.count >= min(size, max(4, size - 2)))
         #expect(DecodedGossipMessage.all(writer.bytes).first == .ack(1))
@@ -158,8 +158,8 @@ import Testing
 
     @Test(arguments: [0, 1, 127, 128, 16_383, 16_384, UInt64(UInt32.max), .max - 1, .max])
     func varint_size_matches_encoding(value: UInt64) {
-        let payload = [UInt8].payload { $0.response(.ack, sequence: value) }
-        #expect(payload.count == 3 + PayloadWriter.size(of: value))
+        let payload = [UInt8].payload { $0.writeResponse(.ack, sequence: value) }
+        #expect(payload.count == 3 + PayloadWriter.varintSize(of: value))
         #expect(DecodedGossipMessage.all(payload) == [.ack(value)])
     }
 
@@ -167,13 +167,13 @@ import Testing
         let long = [PayloadFormat.version, 2, 11] + [UInt8](repeating: 0xFF, count: 10) + [1]
         #expect(DecodedGossipMessage.all(long) == [.unreadable(2)])
         var reader = PayloadReader([PayloadFormat.version, 2, 5, 1])
-        let next = reader?.next()
+        let next = reader?.nextMessageKind()
         #expect(next == nil)
         #expect(reader?.isTruncated == true)
         // A million entries in a message of few bytes.
         let lying = [UInt8].payload { writer in
-            let mark = writer.begin(.load)
-            for value in [0, 1, 0, 0, 0, 1 << 20] as [UInt64] { writer.varint(value) }
+            let mark = writer.beginMessage(.load)
+            for value in [0, 1, 0, 0, 0, 1 << 20] as [UInt64] { writer.writeVarint(value) }
             writer.end(mark)
         }
         #expect(DecodedGossipMessage.all(lying) == [.unreadable(MessageKind.load.rawValue)])

@@ -12,17 +12,17 @@ struct HealthReportCodingTests {
         var writer = PayloadWriter(limit: 1_200)
         writer.load(LoadMessage(sequence: 3, healthReports: healthReports))
         var reader = try #require(PayloadReader(writer.bytes))
-        _ = reader.next()
+        _ = reader.nextMessageKind()
         return reader.body
     }
 
     private func read(_ body: [UInt8]) throws -> LoadMessage? {
         var writer = PayloadWriter(limit: 1_200)
-        let mark = writer.begin(.load)
-        writer.raw(body[...])
+        let mark = writer.beginMessage(.load)
+        writer.writeBytes(body[...])
         writer.end(mark)
         var reader = try #require(PayloadReader(writer.bytes))
-        _ = reader.next()
+        _ = reader.nextMessageKind()
         return reader.load()
     }
 
@@ -39,7 +39,7 @@ struct HealthReportCodingTests {
         var writer = PayloadWriter(limit: 1_200)
         _ = writer.healthReports(healthReports, of: owner)
         var reader = try #require(PayloadReader(writer.bytes))
-        _ = reader.next()
+        _ = reader.nextMessageKind()
         let (identity, read) = (reader.identity(), reader.healthReports())
         #expect(identity == owner && read == healthReports)
     }

@@ -28,8 +28,8 @@ import Testing
         )
         writer.digest(Digest(members: 1, overrides: 2), isResponse: false)
         writer.pingRequest(PingRequest(sequence: 8, target: GossipHarness.target(2), waitMilliseconds: 100))
-        writer.streamPing(GossipHarness.ownTarget)
-        writer.transferHeader(.stateRequest, 7)
+        writer.writeTCPPing(GossipHarness.ownTarget)
+        writer.writeTransferHeader(.stateRequest, 7)
         _ = writer.healthReports(
             [HealthReport(key: BackendKey(rawValue: 9), isUp: false, streak: 1, ageMilliseconds: 2)],
             of: GossipHarness.identity(2)
@@ -55,14 +55,14 @@ import Testing
     private static func write(_ messages: DecodedGossipMessage, _ writer: inout PayloadWriter) -> Bool {
         switch messages {
         case .ping(let ping): writer.ping(ping)
-        case .ack(let sequence): writer.response(.ack, sequence: sequence)
-        case .nack(let sequence): writer.response(.nack, sequence: sequence)
+        case .ack(let sequence): writer.writeResponse(.ack, sequence: sequence)
+        case .nack(let sequence): writer.writeResponse(.nack, sequence: sequence)
         case .pingRequest(let request): writer.pingRequest(request)
         case .member(let record): writer.member(record)
         case .override(let backendOverride): writer.override(backendOverride)
         case .load(let part): writer.load(part)
         case .digest(let digest, let isResponse): writer.digest(digest, isResponse: isResponse)
-        case .streamPing(let target): writer.streamPing(target)
+        case .streamPing(let target): writer.writeTCPPing(target)
         case .healthReports(let owner, let healthReports): _ = writer.healthReports(healthReports, of: owner)
         case .pathRequest(let request): writer.connectivityRequest(request)
         case .pathResponse(let response): writer.connectivityResponse(response)

@@ -134,7 +134,7 @@ import Testing
         #expect(try !ask(2).isFinished)
         // m1 acks a ping, and no member responds to a TCP probe.
         let ping = try #require(harness.recorded.sent(to: 1).compactMap(\.ping).last)
-        harness.deliver(1) { $0.response(.ack, sequence: ping.sequence) }
+        harness.deliver(1) { $0.writeResponse(.ack, sequence: ping.sequence) }
         for exchange in harness.recorded.exchanges {
             harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
         }

@@ -7,7 +7,7 @@ import Testing
     private static let victim = GossipHarness.address(200)
 
     private static let questions: [[UInt8]] = [
-        .payload { $0.ping(Ping(sequence: 1, target: .anyone, wantsRecord: true)) },
+        .payload { $0.ping(Ping(sequence: 1, target: .anyNode, wantsRecord: true)) },
         .payload { $0.ping(Ping(sequence: 1, target: GossipHarness.ownTarget)) },
         .payload { $0.ping(Ping(sequence: 1, target: GossipHarness.target(1), wantsRecord: true)) },
         .payload { $0.digest(Digest(members: 1, overrides: 1), isResponse: false) },
@@ -15,7 +15,7 @@ import Testing
         .payload { $0.member(GossipHarness.record(30)) },
         .payload { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) },
         .payload { $0.pingRequest(PingRequest(sequence: 5, target: GossipHarness.target(2), waitMilliseconds: 50)) },
-        .payload { $0.response(.ack, sequence: 1) },
+        .payload { $0.writeResponse(.ack, sequence: 1) },
         [PayloadFormat.version],
         [],
         .payload { $0.pad(to: 40) },
@@ -32,7 +32,7 @@ import Testing
         let identity = GossipHarness.identity(sender)
         harness.step(.packet(payload: payload, sender: identity, source: Self.victim))
         for ping in harness.recorded.sent(to: 2).compactMap(\.ping) where sender != 2 {
-            harness.deliver(2) { $0.response(.ack, sequence: ping.sequence) }
+            harness.deliver(2) { $0.writeResponse(.ack, sequence: ping.sequence) }
         }
         let answered = harness.recorded.reduce(0) { total, effect in
             if case .send(let response, Self.victim) = effect { total + response.count } else { total }

@@ -33,7 +33,7 @@ import Testing
 
     @Test func malformed_payload_logs_are_rate_limited() {
         var harness = GossipHarness.running(1)
-        for _ in 0..<500 { harness.deliver(1) { $0.transferHeader(.ping, 1) } }
+        for _ in 0..<500 { harness.deliver(1) { $0.writeTransferHeader(.ping, 1) } }
         #expect(harness.recorded.notes.count <= 4)
         #expect(harness.recorded.notes.first == .malformed(sender: GossipHarness.identity(1)))
         // Other events are still logged.

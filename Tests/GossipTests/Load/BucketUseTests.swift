@@ -37,7 +37,7 @@ struct BucketUseTests {
         func body(_ uses: [LoadReport.BucketUse]) throws -> [UInt8] {
             let payload = [UInt8].payload { $0.load(LoadMessage(sequence: 3, report: self.report(uses))) }
             var reader = try #require(PayloadReader(payload))
-            _ = reader.next()
+            _ = reader.nextMessageKind()
             return reader.body
         }
         let (untold, told) = (try body([]), try body(self.uses(2)))

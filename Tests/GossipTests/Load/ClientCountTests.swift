@@ -38,7 +38,7 @@ struct ClientCountTests {
         func body(_ counts: [LoadReport.ClientCount]) throws -> [UInt8] {
             let payload = [UInt8].payload { $0.load(LoadMessage(sequence: 3, report: self.report(counts, uses: 2))) }
             var reader = try #require(PayloadReader(payload))
-            _ = reader.next()
+            _ = reader.nextMessageKind()
             return reader.body
         }
         let (untold, told) = (try body([]), try body(self.counts(2)))

@@ -10,7 +10,7 @@ import Testing
         let harness = GossipHarness.running(99)
         var plan = RelayPlan()
         plan.update(harness.machine.table)
-        #expect(plan.neighbours.count == 9)
+        #expect(plan.segmentPeers.count == 9)
         var relays: Set<Int> = []
         for tick in 0..<10 {
             let now = plan.relays(tick: UInt64(tick))
@@ -44,7 +44,7 @@ import Testing
         }
         let effects = harness.step(.load(LoadReport()))
         let handed = effects.messages.filter { if case .relayedLoad = $0 { true } else { false } }
-        let neighbours = harness.machine.relayPlan.neighbours
+        let neighbours = harness.machine.relayPlan.segmentPeers
         let copies = handed.filter {
             if case .relayedLoad(GossipHarness.identity(2), part) = $0 { true } else { false }
         }
@@ -65,7 +65,7 @@ import Testing
 
     private func body(of part: LoadMessage) -> [UInt8] {
         var reader = PayloadReader(.payload { $0.load(part) })
-        _ = reader?.next()
+        _ = reader?.nextMessageKind()
         return reader?.body ?? []
     }
 

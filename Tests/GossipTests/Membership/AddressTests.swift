@@ -91,7 +91,7 @@ import Testing
         let ping = harness.advance(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?
             .ping
         let sequence = try #require(ping).sequence
-        harness.deliver(1, from: six) { $0.response(.ack, sequence: sequence) }
+        harness.deliver(1, from: six) { $0.writeResponse(.ack, sequence: sequence) }
         #expect(loadAddressees(&harness) == [six])
         // The address stays in use while the member advertises it.
         harness.deliver(1, from: six) { $0.member(Self.record(1)) }

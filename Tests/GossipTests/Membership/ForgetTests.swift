@@ -53,7 +53,7 @@ import Testing
         // Late packets and transfers change nothing.
         harness.deliver(1) { $0.member(GossipHarness.record(2, state, 4)) }
         _ = harness.ask(1) { writer in
-            writer.transferHeader(.stateRequest, 1)
+            writer.writeTransferHeader(.stateRequest, 1)
             writer.member(GossipHarness.record(2, state, 4))
         }
         #expect(names(harness) == ["m1", "own"])

@@ -31,10 +31,10 @@ import Testing
                 for index in 1...5 {
                     for messages in effects.sent(to: index) {
                         if let ping = messages.ping, index != 1 {
-                            harness.deliver(index) { $0.response(.ack, sequence: ping.sequence) }
+                            harness.deliver(index) { $0.writeResponse(.ack, sequence: ping.sequence) }
                         }
                         if case .pingRequest(let request) = messages, isNacked {
-                            harness.deliver(index) { $0.response(.nack, sequence: request.sequence) }
+                            harness.deliver(index) { $0.writeResponse(.nack, sequence: request.sequence) }
                         }
                     }
                 }
@@ -58,7 +58,7 @@ import Testing
                 let effects = current.advance(.milliseconds(20))
                 for index in 1...4 {
                     for ping in effects.sent(to: index).compactMap(\.ping) {
-                        current.deliver(index) { $0.response(.ack, sequence: ping.sequence) }
+                        current.deliver(index) { $0.writeResponse(.ack, sequence: ping.sequence) }
                     }
                 }
                 if harness == 1 { current.machine.localHealth.recordFailure(7) }
@@ -84,7 +84,7 @@ import Testing
     }
 
     @Test func timeout_tracks_rtt_within_its_range() {
-        var trips = RTTEstimator(range: .milliseconds(50) ... .milliseconds(200))
+        var trips = RTTEstimator(timeoutRange: .milliseconds(50) ... .milliseconds(200))
         #expect(trips.timeout() == .milliseconds(200))
         for _ in 0..<50 { trips.record(.milliseconds(2)) }
         #expect(trips.timeout() == .milliseconds(50))

@@ -32,7 +32,7 @@ import Testing
             harness.step(.load(LoadReport(inFlight: 9)))
             harness.step(.metadata(MemberMetadata(host: "new", isReady: true)))
             for index in 1...3 {
-                harness.deliver(index) { $0.ping(Ping(sequence: 1, target: .anyone, wantsRecord: true)) }
+                harness.deliver(index) { $0.ping(Ping(sequence: 1, target: .anyNode, wantsRecord: true)) }
             }
             harness.advance(.milliseconds(100))
         }

@@ -17,7 +17,7 @@ import Testing
             let effects = harness.advance(.milliseconds(50))
             for other in 1...9 where other != index {
                 if let ping = effects.sent(to: other).compactMap(\.ping).first {
-                    harness.deliver(other) { $0.response(.ack, sequence: ping.sequence) }
+                    harness.deliver(other) { $0.writeResponse(.ack, sequence: ping.sequence) }
                 }
             }
             if let ping = effects.sent(to: index).compactMap(\.ping).first { return ping }
@@ -33,7 +33,7 @@ import Testing
             for index in 1...6 {
                 guard let ping = effects.sent(to: index).compactMap(\.ping).first else { continue }
                 order.append(index)
-                harness.deliver(index) { $0.response(.ack, sequence: ping.sequence) }
+                harness.deliver(index) { $0.writeResponse(.ack, sequence: ping.sequence) }
             }
         }
         #expect(order.count >= 22)
@@ -90,14 +90,14 @@ import Testing
         let ping = try ping(1, &harness)
         harness.advance(.milliseconds(250))
         let helper = try #require((2...5).first { !harness.recorded.sent(to: $0).isEmpty })
-        harness.deliver(helper) { $0.response(.ack, sequence: ping.sequence) }
+        harness.deliver(helper) { $0.writeResponse(.ack, sequence: ping.sequence) }
         #expect(!harness.machine.probes.contains { $0.memberSlot == harness.machine.table.slot(of: "m1") })
     }
 
     @Test func an_ack_of_a_member_that_was_not_asked_counts_for_nothing() throws {
         var harness = GossipHarness.running(5)
         let ping = try ping(1, &harness)
-        harness.deliver(2) { $0.response(.ack, sequence: ping.sequence) }
+        harness.deliver(2) { $0.writeResponse(.ack, sequence: ping.sequence) }
         #expect(harness.machine.probes.contains { $0.sequence == ping.sequence })
     }
 
@@ -108,7 +108,7 @@ import Testing
             harness.advance(.seconds(3)) { if case .exchange = $0 { true } else { false } }
             let exchange = try #require(harness.recorded.exchanges.first)
             let response = [UInt8].payload { writer in
-                writer.end(writer.begin(.streamAck))
+                writer.end(writer.beginMessage(.streamAck))
                 writer.member(GossipHarness.record(1))
             }
             harness.step(.exchangeEnded(id: exchange.id, response: response, sender: GossipHarness.identity(1)))
@@ -121,7 +121,7 @@ import Testing
         harness.recorded = []
         harness.advance(.seconds(3), until: Self.isSend)
         let ping = try #require(harness.recorded.sent(to: 1).compactMap(\.ping).last)
-        let effects = harness.deliver(1) { $0.response(.ack, sequence: ping.sequence) }
+        let effects = harness.deliver(1) { $0.writeResponse(.ack, sequence: ping.sequence) }
         #expect(effects.views.last?.members.first { $0.identity.name == "m1" }?.isTCPOnly == false)
     }
 
@@ -129,7 +129,7 @@ import Testing
         var harness = GossipHarness.running(2)
         let request = PingRequest(sequence: 900, target: GossipHarness.target(2), waitMilliseconds: 400)
         let ping = try #require(harness.deliver(1) { $0.pingRequest(request) }.sent(to: 2).compactMap(\.ping).first)
-        #expect(harness.deliver(2) { $0.response(.ack, sequence: ping.sequence) }.sent(to: 1).first == .ack(900))
+        #expect(harness.deliver(2) { $0.writeResponse(.ack, sequence: ping.sequence) }.sent(to: 1).first == .ack(900))
     }
 
     @Test func indirect_prober_sends_a_nack_in_time() {

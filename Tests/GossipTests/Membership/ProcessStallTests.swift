@@ -46,7 +46,7 @@ import Testing
         harness.recorded = []
         harness.step(.timer)
         #expect(harness.machine.probes.first?.stage == .direct)
-        harness.deliver(1) { $0.response(.ack, sequence: probe.sequence) }
+        harness.deliver(1) { $0.writeResponse(.ack, sequence: probe.sequence) }
         #expect(!harness.machine.probes.contains { $0.sequence == probe.sequence })
         #expect(harness.recorded.exchanges.isEmpty && harness.machine.localHealth.multiplier == 1)
     }

@@ -31,7 +31,7 @@ import Testing
         #expect(number(of: 1, in: harness) == 2)
         #expect(number(of: 2, in: harness) == nil)
         var reader = PayloadReader(.payload { $0.load(load(3)) })
-        _ = reader?.next()
+        _ = reader?.nextMessageKind()
         harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.identity(2), body: reader?.body ?? []) }
         #expect(number(of: 2, in: harness) == 3)
         // Repeating the number publishes no new view.
@@ -66,18 +66,18 @@ import Testing
 
     @Test func state_transfer_carries_the_protocol_number() {
         var harness = GossipHarness.running(2)
-        let (response, _) = harness.ask(1) { $0.transferHeader(.stateRequest, 0) }
+        let (response, _) = harness.ask(1) { $0.writeTransferHeader(.stateRequest, 0) }
         #expect(response?.first == .stateResponse([]))
         #expect(number(of: 1, in: harness) == GossipProtocol.current)
         // A request of the first release has no second byte.
         _ = harness.ask(2) { writer in
-            let mark = writer.begin(.stateRequest)
-            writer.byte(0)
+            let mark = writer.beginMessage(.stateRequest)
+            writer.writeByte(0)
             writer.end(mark)
         }
         #expect(number(of: 2, in: harness) == 1)
         // A TCP probe carries no protocol number.
-        _ = harness.ask(1) { $0.streamPing(.anyone) }
+        _ = harness.ask(1) { $0.writeTCPPing(.anyNode) }
         #expect(number(of: 1, in: harness) == GossipProtocol.current)
     }
 

@@ -65,7 +65,7 @@ import Testing
         harness.deliver(1) { $0.member(GossipHarness.record(2, .suspect, incarnation, accuser: 1)) }
         harness.deliver(1) { $0.member(GossipHarness.record(2, .alive, 0, epoch: 500)) }
         let request = harness.ask(1) { writer in
-            writer.transferHeader(.stateRequest, 7)
+            writer.writeTransferHeader(.stateRequest, 7)
             writer.member(GossipHarness.record(1))
             writer.member(GossipHarness.record(2, .alive, incarnation))
         }
@@ -121,7 +121,7 @@ import Testing
         harness.advance(.seconds(1))
         harness.deliver(1) { $0.member(GossipHarness.record(2, .dead, 3)) }
         let response = harness.ask(2) { writer in
-            writer.transferHeader(.stateRequest, 1)
+            writer.writeTransferHeader(.stateRequest, 1)
             writer.member(GossipHarness.record(2, .alive, 4))
         }.answer
         #expect(harness.state(2) == .alive)
@@ -138,7 +138,7 @@ import Testing
         let again = harness.deliver(2) { $0.member(GossipHarness.record(2, .alive, 3)) }
         #expect(again.sent(to: 2) == [])
         // Over TCP, the response includes the accusation.
-        let response = harness.ask(2) { $0.streamPing(GossipHarness.ownTarget) }.answer
+        let response = harness.ask(2) { $0.writeTCPPing(GossipHarness.ownTarget) }.answer
         #expect(response?.contains(.member(GossipHarness.record(2, .dead, 3, accuser: 1))) == true)
     }
 
@@ -176,7 +176,7 @@ import Testing
     @Test func death_of_a_recently_seen_member_is_ignored() {
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
-        harness.deliver(2) { $0.response(.ack, sequence: 0) }
+        harness.deliver(2) { $0.writeResponse(.ack, sequence: 0) }
         let effects = harness.deliver(1) { $0.member(GossipHarness.record(2, .dead, 0, accuser: 1)) }
         #expect(harness.state(2) == .alive)
         #expect(effects.sent(to: 2) == [.member(GossipHarness.record(2, .dead, 0, accuser: 1))])
@@ -186,7 +186,7 @@ import Testing
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
         _ = harness.ask(1) { writer in
-            writer.transferHeader(.stateRequest, 1)
+            writer.writeTransferHeader(.stateRequest, 1)
             writer.member(GossipHarness.record(1))
             writer.member(GossipHarness.record(2, .dead, 0, accuser: 1))
         }

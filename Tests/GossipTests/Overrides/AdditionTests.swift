@@ -87,16 +87,16 @@ import Testing
         }
         #expect(!harness.recorded.sent(to: 2).compactMap(\.addition).isEmpty)
         let old = [UInt8].payload { writer in
-            let mark = writer.begin(.stateRequest)
-            writer.byte(TransferSections.all.rawValue)
-            writer.byte(3)
+            let mark = writer.beginMessage(.stateRequest)
+            writer.writeByte(TransferSections.all.rawValue)
+            writer.writeByte(3)
             writer.end(mark)
         }
         let response = harness.machine.respond(now: harness.moment, request: old, sender: GossipHarness.identity(1))
             .answer
         #expect(DecodedGossipMessage.all(try #require(response)).compactMap(\.addition).isEmpty)
         let today = try #require(
-            harness.ask(2) { $0.transferHeader(.stateRequest, TransferSections.all.rawValue) }.answer
+            harness.ask(2) { $0.writeTransferHeader(.stateRequest, TransferSections.all.rawValue) }.answer
         )
         #expect(today.compactMap(\.addition).count == 1)
     }

@@ -101,11 +101,11 @@ import Testing
         var store = OverrideStore(maxCount: 10, retention: 1_000_000)
         let made = backendOverride(1, at: 0, expiry: GossipHarness.wallStart + 5_000)
         #expect(store.store(made, wall: GossipHarness.wallStart + 9_000) == .stored)
-        #expect(store.takeActive(wall: GossipHarness.wallStart + 9_000) == [])
+        #expect(store.takeActiveIfChanged(wall: GossipHarness.wallStart + 9_000) == [])
         store.expire(wall: GossipHarness.wallStart + 9_001)
-        #expect(store.takeActive(wall: GossipHarness.wallStart + 9_001) == nil)
+        #expect(store.takeActiveIfChanged(wall: GossipHarness.wallStart + 9_001) == nil)
         store.expire(wall: GossipHarness.wallStart + 1_000)
-        #expect(store.takeActive(wall: GossipHarness.wallStart + 1_000) == [made])
+        #expect(store.takeActiveIfChanged(wall: GossipHarness.wallStart + 1_000) == [made])
     }
 
     @Test func override_expires_on_all_nodes() {
@@ -135,12 +135,12 @@ import Testing
         harness.advance(.seconds(60))
         let payload = harness.machine.respond(
             now: harness.moment,
-            request: .payload { $0.transferHeader(.stateRequest, TransferSections.all.rawValue) },
+            request: .payload { $0.writeTransferHeader(.stateRequest, TransferSections.all.rawValue) },
             sender: GossipHarness.identity(1)
         ).answer
         var reader = try #require(PayloadReader(payload ?? []))
         var passedOn: BackendOverride?
-        while let kind = reader.next() {
+        while let kind = reader.nextMessageKind() {
             if kind == MessageKind.override.rawValue { passedOn = reader.override(wall: 0) }
         }
         #expect(passedOn?.expiry == hour / 6 - 60_000)
@@ -156,7 +156,7 @@ import Testing
             effects.exchanges.first?.request.contains(.override(backendOverride(5, at: -90_000, of: "own"))) == true
         )
         let response = [UInt8].payload { writer in
-            writer.transferHeader(.stateResponse, 7)
+            writer.writeTransferHeader(.stateResponse, 7)
             writer.member(GossipHarness.record(1))
             writer.override(backendOverride(8, at: -50_000))
         }

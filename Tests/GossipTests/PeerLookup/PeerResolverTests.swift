@@ -23,7 +23,7 @@ import Testing
 
     /// Encodes a response with these lookup results.
     private func response(_ lists: [PeerLookupResult.Question: PeerLookupResult]) -> [UInt8] {
-        .payload { writer in for (question, list) in lists { writer.nameResponse(list, to: question) } }
+        .payload { writer in for (question, list) in lists { writer.writeLookupResponse(list, to: question) } }
     }
 
     @Test func lookup_result_round_trips() {
@@ -40,10 +40,10 @@ import Testing
             services: [service, .init(target: "", port: 0, priority: 0, weight: 0)],
             text: Array("- app:80".utf8)
         )
-        var reader = PayloadReader(.payload { $0.nameResponse(list, to: web) })
-        _ = reader?.next()
-        #expect(reader?.lookupQuestion() == web)
-        #expect(reader?.lookupResult() == list)
+        var reader = PayloadReader(.payload { $0.writeLookupResponse(list, to: web) })
+        _ = reader?.nextMessageKind()
+        #expect(reader?.readLookupQuestion() == web)
+        #expect(reader?.readLookupResult() == list)
     }
 
     @Test func lookups_are_batched_and_the_freshest_result_wins() throws {
@@ -69,7 +69,7 @@ import Testing
             )
         }
         #expect(effects.found == [app: list(2, age: 3), web: list(9, age: 7)])
-        #expect(harness.machine.peerResolver.dueAt == nil)
+        #expect(harness.machine.peerResolver.nextStepAt == nil)
     }
 
     @Test func unresolved_names_go_to_more_members_up_to_the_limit() {
@@ -131,8 +131,8 @@ import Testing
         var harness = GossipHarness.running(1)
         let known = [app: list(1, age: 4)]
         let request = [UInt8].payload { writer in
-            writer.nameRequest(app)
-            writer.nameRequest(web)
+            writer.writeLookupRequest(app)
+            writer.writeLookupRequest(web)
         }
         let response = harness.machine.respond(
             now: harness.moment,

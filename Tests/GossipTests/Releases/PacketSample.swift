@@ -24,8 +24,8 @@ struct PacketSample: Equatable {
             $0.pingRequest(PingRequest(sequence: 9, target: target, waitMilliseconds: 250))
         },
         sample("answers") {
-            $0.response(.ack, sequence: 7)
-            $0.response(.nack, sequence: 8)
+            $0.writeResponse(.ack, sequence: 7)
+            $0.writeResponse(.nack, sequence: 8)
             $0.digest(Digest(members: 0x0102_0304_0506_0708, overrides: .max), isResponse: true)
         },
         sample("news") {
@@ -39,9 +39,9 @@ struct PacketSample: Equatable {
         },
         sample("state-request", .request) { state(.stateRequest, &$0) },
         sample("state-answer", .response) { state(.stateResponse, &$0) },
-        sample("stream-ping", .request) { $0.streamPing(target) },
+        sample("stream-ping", .request) { $0.writeTCPPing(target) },
         sample("stream-answer", .response) {
-            let mark = $0.begin(.streamAck)
+            let mark = $0.beginMessage(.streamAck)
             $0.end(mark)
             $0.member(record(.alive))
         },
@@ -70,11 +70,11 @@ struct PacketSample: Equatable {
         },
         sample("name-request", .request) {
             for kind in PeerLookupResult.Question.Kind.allCases {
-                $0.nameRequest(PeerLookupResult.Question(kind, of: "app.example"))
+                $0.writeLookupRequest(PeerLookupResult.Question(kind, of: "app.example"))
             }
         },
         sample("name-response", .response) {
-            $0.nameResponse(names, to: PeerLookupResult.Question(.services, of: "app.example"))
+            $0.writeLookupResponse(names, to: PeerLookupResult.Question(.services, of: "app.example"))
         },
         opaque("certificate-digest", .packet, .certificateDigest),
         opaque("certificate-request", .request, .certificateRequest),
@@ -86,8 +86,8 @@ struct PacketSample: Equatable {
     /// A message whose body gossip passes to another module without interpreting it.
     private static func opaque(_ name: String, _ kind: SealKind, _ message: MessageKind) -> PacketSample {
         sample(name, kind) {
-            let mark = $0.begin(message)
-            $0.fixed64(0x0102_0304_0506_0708)
+            let mark = $0.beginMessage(message)
+            $0.writeFixed64(0x0102_0304_0506_0708)
             $0.end(mark)
         }
     }
@@ -177,7 +177,7 @@ struct PacketSample: Equatable {
 
     /// A member's full state, as `GossipMachine.state` encodes it.
     private static func state(_ kind: MessageKind, _ writer: inout PayloadWriter) {
-        writer.transferHeader(kind, TransferSections.all.rawValue)
+        writer.writeTransferHeader(kind, TransferSections.all.rawValue)
         for state in [MemberState.alive, .suspect] { writer.member(record(state)) }
         for backendOverride in overrides { writer.override(backendOverride) }
         _ = writer.healthReports(healthReports, of: sender)
@@ -186,7 +186,7 @@ struct PacketSample: Equatable {
     /// The body of a message.
     private static func body(_ write: (inout PayloadWriter) -> Void) -> [UInt8] {
         var reader = PayloadReader(.payload(write))
-        _ = reader?.next()
+        _ = reader?.nextMessageKind()
         return reader?.body ?? []
     }
 }

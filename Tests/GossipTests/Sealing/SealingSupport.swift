@@ -77,7 +77,7 @@ enum SealingSupport {
         }
         func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason?
         {
-            opener.precheck(bytes, as: kind, respondingTo: request)
+            opener.validateFrameHeader(bytes, as: kind, respondingTo: request)
         }
     }
 

@@ -34,7 +34,7 @@ enum DecodedGossipMessage: Equatable {
     static func all(_ payload: [UInt8]) -> [DecodedGossipMessage] {
         guard var reader = PayloadReader(payload) else { return [] }
         var messages: [DecodedGossipMessage] = []
-        while let kind = reader.next() { messages.append(read(kind, &reader) ?? .unreadable(kind)) }
+        while let kind = reader.nextMessageKind() { messages.append(read(kind, &reader) ?? .unreadable(kind)) }
         return messages
     }
 
@@ -43,8 +43,8 @@ enum DecodedGossipMessage: Equatable {
         switch kind {
         case .padding: return .padding(reader.remaining)
         case .ping: return reader.ping().map(DecodedGossipMessage.ping)
-        case .ack: return reader.varint().map(DecodedGossipMessage.ack)
-        case .nack: return reader.varint().map(DecodedGossipMessage.nack)
+        case .ack: return reader.readVarint().map(DecodedGossipMessage.ack)
+        case .nack: return reader.readVarint().map(DecodedGossipMessage.nack)
         case .pingRequest: return reader.pingRequest().map(DecodedGossipMessage.pingRequest)
         case .member: return reader.memberHead().flatMap { reader.member(after: $0) }.map(DecodedGossipMessage.member)
         case .override: return reader.override().map(DecodedGossipMessage.override)
@@ -54,8 +54,8 @@ enum DecodedGossipMessage: Equatable {
             guard let identity = reader.identity(), let part = reader.load() else { return nil }
             return .relayedLoad(identity, part)
         case .digest: return reader.digest().map { .digest($0.digest, isResponse: $0.isAnswer) }
-        case .stateRequest: return reader.byte().map { .stateRequest(TransferSections(rawValue: $0)) }
-        case .stateResponse: return reader.byte().map { .stateResponse(TransferSections(rawValue: $0)) }
+        case .stateRequest: return reader.readByte().map { .stateRequest(TransferSections(rawValue: $0)) }
+        case .stateResponse: return reader.readByte().map { .stateResponse(TransferSections(rawValue: $0)) }
         case .streamPing: return reader.target().map(DecodedGossipMessage.streamPing)
         case .streamAck: return .streamAck
         case .healthReports:
@@ -63,12 +63,12 @@ enum DecodedGossipMessage: Equatable {
             return .healthReports(identity, healthReports)
         case .pathRequest: return reader.connectivityRequest().map(DecodedGossipMessage.pathRequest)
         case .pathResponse: return reader.connectivityResponse().map(DecodedGossipMessage.pathResponse)
-        case .nameRequest: return reader.lookupQuestion().map(DecodedGossipMessage.nameRequest)
+        case .nameRequest: return reader.readLookupQuestion().map(DecodedGossipMessage.nameRequest)
         case .nameResponse:
-            guard let question = reader.lookupQuestion(), let list = reader.lookupResult() else { return nil }
+            guard let question = reader.readLookupQuestion(), let list = reader.readLookupResult() else { return nil }
             return .nameResponse(question, list)
         case .peerQuery, .peerQueryResponse: return .peerQuery(reader.body, isResponse: kind == .peerQueryResponse)
-        case .certificateDigest: return reader.fixed64().map(DecodedGossipMessage.certificateDigest)
+        case .certificateDigest: return reader.readFixed64().map(DecodedGossipMessage.certificateDigest)
         case .certificateRequest, .certificateResponse:
             return .certificates(reader.body, isResponse: kind == .certificateResponse)
         }

@@ -71,7 +71,7 @@ import Testing
         #expect(exchange.to == GossipHarness.address(1))
         #expect(exchange.request == [.stateRequest(.overrides), .member(harness.machine.localRecord)])
         let response = [UInt8].payload { writer in
-            writer.transferHeader(.stateResponse, 2)
+            writer.writeTransferHeader(.stateResponse, 2)
             writer.override(backendOverride)
         }
         let effects = harness.step(
@@ -87,7 +87,7 @@ import Testing
             let other = Digest(members: 1, overrides: 1)
             for exchange in harness.deliver(1, { $0.digest(other, isResponse: true) }).exchanges {
                 times.append(harness.now)
-                let response = [UInt8].payload { $0.transferHeader(.stateResponse, 3) }
+                let response = [UInt8].payload { $0.writeTransferHeader(.stateResponse, 3) }
                 harness.step(.exchangeEnded(id: exchange.id, response: response, sender: GossipHarness.identity(1)))
             }
             harness.advance(.milliseconds(100))
@@ -117,7 +117,7 @@ import Testing
         harness.deliver(1) { $0.override(backendOverride) }
         harness.step(.healthReports([healthReport]))
         harness.now += .milliseconds(300)
-        let response = try #require(harness.ask(3) { $0.transferHeader(.stateRequest, 7) }.answer)
+        let response = try #require(harness.ask(3) { $0.writeTransferHeader(.stateRequest, 7) }.answer)
         var aged = healthReport
         aged.ageMilliseconds = 400
         #expect(response.contains(.healthReports(GossipHarness.own, [aged])))
@@ -127,18 +127,18 @@ import Testing
         // Stale reports are not forwarded.
         harness.now += .seconds(11)
         harness.machine.timers.scheduledWake = nil
-        let later = try #require(harness.ask(3) { $0.transferHeader(.stateRequest, 4) }.answer)
+        let later = try #require(harness.ask(3) { $0.writeTransferHeader(.stateRequest, 4) }.answer)
         #expect(!later.contains { if case .healthReports(GossipHarness.identity(2), _) = $0 { true } else { false } })
     }
 
     @Test func a_transfer_is_cut_at_its_limit_members_first() throws {
         var settings = GossipSettings()
-        settings.maxTransfer = 4_000
+        settings.maxTransferBytes = 4_000
         var harness = GossipHarness.running(40, settings: settings)
         for index in 0..<200 {
             harness.step(.setOverride(.init(pool: "p", backend: "b\(index)", property: .weight), value: 1, expiry: nil))
         }
-        let request = [UInt8].payload { $0.transferHeader(.stateRequest, 7) }
+        let request = [UInt8].payload { $0.writeTransferHeader(.stateRequest, 7) }
         let (response, effects) = harness.machine.respond(
             now: harness.moment,
             request: request,
@@ -159,7 +159,7 @@ import Testing
         let stale = HealthReport(key: key, isUp: true, streak: 9, ageMilliseconds: 2_000)
         harness.deliver(1) { $0.load(LoadMessage(sequence: 1, healthReports: [fresh])) }
         let effects = harness.ask(2) { writer in
-            writer.transferHeader(.stateRequest, 4)
+            writer.writeTransferHeader(.stateRequest, 4)
             _ = writer.healthReports([stale], of: GossipHarness.identity(1))
             _ = writer.healthReports([stale], of: GossipHarness.identity(2))
         }.effects
@@ -174,7 +174,7 @@ import Testing
         let late = HealthReport(key: key, isUp: true, streak: 9, ageMilliseconds: 300)
         func transfer() -> [GossipEffect] {
             harness.ask(2) { writer in
-                writer.transferHeader(.stateRequest, 4)
+                writer.writeTransferHeader(.stateRequest, 4)
                 _ = writer.healthReports([late], of: GossipHarness.identity(1))
             }.effects
         }

@@ -24,7 +24,7 @@ import Testing
         let dead = harness.recorded.sent(to: 1).compactMap(\.ping)
         let seed = harness.recorded.sent(to: 30).compactMap(\.ping)
         #expect(dead.count == 6 && dead.allSatisfy { $0.target == GossipHarness.target(1) && $0.wantsRecord })
-        #expect(seed.count == 6 && seed.allSatisfy { $0.target == .anyone })
+        #expect(seed.count == 6 && seed.allSatisfy { $0.target == .anyNode })
         let told = harness.recorded.sent(to: 1).compactMap(\.member).filter { $0.identity == GossipHarness.identity(1) }
         #expect(told.count == 6 && told.allSatisfy { $0.state == .dead && $0.ageSeconds >= 120 })
         let streams = harness.recorded.exchanges.filter { $0.request.first?.isStreamPing == true }

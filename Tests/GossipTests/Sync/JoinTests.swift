@@ -6,7 +6,7 @@ import Testing
 @Suite struct JoinTests {
     private func response(_ write: (inout PayloadWriter) -> Void = { _ in }) -> [UInt8] {
         .payload { writer in
-            writer.transferHeader(.stateResponse, 7)
+            writer.writeTransferHeader(.stateResponse, 7)
             writer.member(GossipHarness.record(1))
             write(&writer)
         }
@@ -32,7 +32,7 @@ import Testing
         #expect(effects.contains(.joined) && effects.contains(.noPeersFound))
         // The address may be that of several nodes: a new connection leads to another one.
         let again = try #require(harness.advance(.seconds(2)).exchanges.first)
-        #expect(again.to == GossipHarness.address(9) && again.request.first == .streamPing(.anyone))
+        #expect(again.to == GossipHarness.address(9) && again.request.first == .streamPing(.anyNode))
         let response = [UInt8].payload { $0.member(GossipHarness.record(1)) }
         harness.step(.exchangeEnded(id: again.id, response: response, sender: GossipHarness.identity(1)))
         #expect(harness.state(1) == .alive)
@@ -215,7 +215,7 @@ import Testing
         var harness = GossipHarness()
         harness.step(.start(seeds: [GossipHarness.address(1)]))
         let (response, effects) = harness.ask(1) { writer in
-            writer.transferHeader(.stateRequest, 7)
+            writer.writeTransferHeader(.stateRequest, 7)
             writer.member(GossipHarness.record(1))
         }
         #expect(effects.contains(.joined))
@@ -235,7 +235,7 @@ import Testing
         var harness = GossipHarness()
         #expect(harness.deliver(1) { $0.member(GossipHarness.record(1)) } == [])
         #expect(harness.step(.timer) == [])
-        #expect(harness.ask(1) { $0.transferHeader(.stateRequest, 7) }.answer == nil)
+        #expect(harness.ask(1) { $0.writeTransferHeader(.stateRequest, 7) }.answer == nil)
     }
 
     @Test(arguments: 1...6) func nodes_may_start_in_any_order(seed: UInt64) {

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct GossipUpdateQueueTests {
     private func message(_ sequence: UInt64) -> [UInt8] {
-        GossipMachine.encoded { $0.response(.ack, sequence: sequence) }
+        GossipMachine.encoded { $0.writeResponse(.ack, sequence: sequence) }
     }
 
     private func fill(_ queue: inout GossipUpdateQueue, limit: Int = 4, room: Int = 1_100) -> [UInt64] {
@@ -66,7 +66,7 @@ import Testing
     func the_limit_is_four_times_the_logarithm(others: Int, limit: Int) {
         let harness = GossipHarness.running(others)
         #expect(harness.machine.retransmitLimit == limit)
-        #expect(Logarithm.decimalCeiling(1) == 0 && Logarithm.decimalCeiling(11) == 2)
+        #expect(Logarithm.ceilLog10(1) == 0 && Logarithm.ceilLog10(11) == 2)
     }
 
     @Test func updates_go_to_a_few_random_members_each_round() {

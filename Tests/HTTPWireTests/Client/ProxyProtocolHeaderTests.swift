@@ -154,7 +154,7 @@ struct ProxyProtocolHeaderTests {
         let six = try Self.route("2001:db8::1", 1, "2001:db8::2", 2)
         for route in [route, six, nil] {
             for version in [ProxyProtocolHeader.Version.v1, .v2] {
-                let bytes = ProxyProtocolHeader(endpoints: route).bytes(version)
+                let bytes = ProxyProtocolHeader(endpoints: route).serialized(version)
                 for count in 0..<bytes.count { #expect(Self.parse(Array(bytes[..<count])) == .incomplete) }
                 #expect(Self.parse(bytes) == .complete(ProxyProtocolHeader(endpoints: route), length: bytes.count))
             }
@@ -164,11 +164,11 @@ struct ProxyProtocolHeaderTests {
     @Test("serialized headers match the specification")
     func written() throws {
         let four = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
-        #expect(text(four.bytes(.v1)) == "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\n")
-        #expect(four.bytes(.v2) == Self.binary(0x21, 0x11, Self.v4))
+        #expect(text(four.serialized(.v1)) == "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\n")
+        #expect(four.serialized(.v2) == Self.binary(0x21, 0x11, Self.v4))
         let mixed = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 1, "2001:db8::1", 80))
-        #expect(text(mixed.bytes(.v1)) == "PROXY TCP6 ::ffff:192.0.2.1 2001:db8::1 1 80\r\n")
-        #expect(Self.parse(mixed.bytes(.v2)) == .complete(mixed, length: 52))
+        #expect(text(mixed.serialized(.v1)) == "PROXY TCP6 ::ffff:192.0.2.1 2001:db8::1 1 80\r\n")
+        #expect(Self.parse(mixed.serialized(.v2)) == .complete(mixed, length: 52))
         #expect(ProxyProtocolHeader.serializeLocal(.v2) == Self.signature + [0x20, 0, 0, 0])
         #expect(text(ProxyProtocolHeader.serializeLocal(.v1)) == "PROXY UNKNOWN\r\n")
     }
@@ -197,7 +197,7 @@ struct ProxyProtocolHeaderTests {
                 try #require(length == 0 || Self.parse(Array(bytes[..<(length - 1)])) == .incomplete)
                 let plain = ProxyProtocolHeader(endpoints: header.endpoints)
                 for version in [ProxyProtocolHeader.Version.v1, .v2] {
-                    let again = header.bytes(version)
+                    let again = header.serialized(version)
                     try #require(Self.parse(again) == .complete(plain, length: again.count))
                 }
             case .incomplete: try #require(bytes.count < ProxyProtocolHeader.maxLength)

@@ -94,7 +94,7 @@ struct TrustedRewriteTests {
                     + "X-Forwarded-Prefix: /shop/\r\n\r\n"
             )
         )
-        let changes = RequestChanges(headers: nil, host: nil, path: nil, prefix: "/api")
+        let changes = RequestChanges(headers: nil, host: nil, path: nil, strippedPrefix: "/api")
         func forwardedValues(_ trust: TrustedForwardingHeaders, _ changes: RequestChanges? = nil) throws -> [[String]] {
             let written = head.rewrittenRequest(
                 client: "192.0.2.7",

@@ -82,7 +82,9 @@ struct CookieEditTests {
             let head = "HTTP/1.1 200 OK\r\n" + lines.map { $0 + "\r\n" }.joined() + "\r\n"
             let guarded = GuardedBytes(latin1(head))
             return withExtendedLifetime(guarded) {
-                StickyCookieTag.tagging(latin1(Self.tag), name: latin1("sid"), in: guarded.bytes).map { text($0) }
+                StickyCookieTag.taggingSetCookieHeaders(latin1(Self.tag), name: latin1("sid"), in: guarded.bytes).map {
+                    text($0)
+                }
             }
         }
         #expect(
@@ -134,7 +136,7 @@ struct CookieEditTests {
             let head = latin1("HTTP/1.1 200 OK\r\nSet-Cookie: apus=\(value); Path=/\r\n\r\n")
             guard
                 let tagged = head.withUnsafeBytes({
-                    StickyCookieTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0)
+                    StickyCookieTag.taggingSetCookieHeaders(latin1(Self.tag), name: latin1("apus"), in: $0)
                 }
                 )
             else { return }

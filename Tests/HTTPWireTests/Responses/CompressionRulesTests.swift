@@ -6,7 +6,7 @@ import Testing
 struct CompressionRulesTests {
     private static let rules = CompressionRules(
         codings: [.gzip],
-        types: ["text/*", "application/json", "*+json"],
+        mediaTypePatterns: ["text/*", "application/json", "*+json"],
         minSize: 1_000
     )
 

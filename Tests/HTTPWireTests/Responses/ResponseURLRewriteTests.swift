@@ -17,7 +17,7 @@ struct ResponseURLRewriteTests {
         let path = backend.map { PathRewrite(prefix: $0, replacing: client ?? "/") }
         return header(
             line,
-            by: ResponseURLRewrite(scope, prefix: client),
+            by: ResponseURLRewrite(scope, clientPathPrefix: client),
             RequestChanges(headers: nil, host: host, path: path),
             isSecure: isSecure,
             isBackendSecure: isBackendSecure
@@ -163,9 +163,9 @@ struct ResponseURLRewriteTests {
     func replacements() {
         let rewrite = ResponseURLRewrite(
             .nothing,
-            locations: [("http://old/two/", "/one/"), ("http://old/", "https://new/")],
-            cookiePaths: [("/two/", "/")],
-            cookieDomains: [(".old.example", "new.example"), ("gone", "")]
+            locationReplacements: [("http://old/two/", "/one/"), ("http://old/", "https://new/")],
+            cookiePathReplacements: [("/two/", "/")],
+            cookieDomainReplacements: [(".old.example", "new.example"), ("gone", "")]
         )
         for (line, expected) in [
             ("Location: http://old/two/x", "Location: /one/x"), ("Location: http://old/x", "Location: https://new/x"),

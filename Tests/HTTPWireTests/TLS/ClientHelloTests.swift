@@ -14,12 +14,12 @@ struct ClientHelloTests {
     }
 
     private static func hello(_ name: String?, _ protocols: String...) -> ClientHelloReader.Outcome {
-        .complete(ClientHello(serverName: name, protocols: protocols))
+        .complete(ClientHello(serverName: name, alpnProtocols: protocols))
     }
 
     /// The expected result for a TLS 1.3 client.
     private static func newHello(_ name: String?, _ protocols: String...) -> ClientHelloReader.Outcome {
-        var hello = ClientHello(serverName: name, protocols: protocols)
+        var hello = ClientHello(serverName: name, alpnProtocols: protocols)
         hello.supportsTLS13 = true
         return .complete(hello)
     }
@@ -90,9 +90,9 @@ struct ClientHelloTests {
             let rest = count - Samples.message(name).count
             return Samples.message(name + [0, 21] + Samples.vector(2, [UInt8](repeating: 0, count: rest - 4)))
         }
-        let longest = padded(ClientHelloReader.maxLength + 4)
+        let longest = padded(ClientHelloReader.maxClientHelloLength + 4)
         #expect(Self.read(Samples.records(longest)) == Self.hello("a.example"))
-        #expect(Self.read(Samples.records(padded(ClientHelloReader.maxLength + 5))) == .absent)
+        #expect(Self.read(Samples.records(padded(ClientHelloReader.maxClientHelloLength + 5))) == .absent)
         #expect(Self.read(Samples.records(longest, of: 1)) == .absent)
     }
 
@@ -129,7 +129,7 @@ struct ClientHelloTests {
             )
             let whole = Self.read(bytes)
             if case .complete(let hello) = whole {
-                try #require(hello.serverName?.isEmpty != true && !hello.protocols.contains(""))
+                try #require(hello.serverName?.isEmpty != true && !hello.alpnProtocols.contains(""))
             }
             var reader = ClientHelloReader()
             var outcome = ClientHelloReader.Outcome.incomplete

@@ -120,7 +120,7 @@ struct HTTP3SessionTests {
         let start = self.peer.now
         for _ in 0..<2_000 where self.peer.closeCode == nil { self.peer.cancel(self.peer.sendRequest()) }
         #expect(
-            self.peer.session.abuse == .rapidReset && self.peer.closeCode == 0x107,
+            self.peer.session.detectedAbuse == .rapidReset && self.peer.closeCode == 0x107,
             "after \(self.peer.now - start) ns"
         )
     }
@@ -131,7 +131,7 @@ struct HTTP3SessionTests {
             for _ in 0..<50 { self.peer.cancel(self.peer.open(), stops: false) }
             self.peer.exchange()
         }
-        #expect(self.peer.session.abuse == .rapidReset && self.peer.closeCode == 0x107)
+        #expect(self.peer.session.detectedAbuse == .rapidReset && self.peer.closeCode == 0x107)
     }
 
     @Test("a QPACK decompression bomb closes the connection")
@@ -147,7 +147,7 @@ struct HTTP3SessionTests {
             on: self.peer.open()
         )
         self.peer.exchange()
-        #expect(self.peer.session.abuse == .oversizedHeaders && self.peer.closeCode == 0x107)
+        #expect(self.peer.session.detectedAbuse == .oversizedHeaders && self.peer.closeCode == 0x107)
     }
 
     @Test("a stalled client has only one chunk buffered per response")
@@ -166,12 +166,12 @@ struct HTTP3SessionTests {
     func unacknowledged() throws {
         let stream = self.peer.sendRequest()
         let user = try #require(self.peer.streams.first)
-        self.peer.session.unacknowledgedBytes = HTTP3Configuration.maxUnacknowledged
+        self.peer.session.unacknowledgedBytes = HTTP3Configuration.maxUnacknowledgedBytes
         var most = 0
         user.changed = { [unowned peer] _ in most = max(most, peer.session.unacknowledgedBytes) }
         user.write(Array("HTTP/1.1 200 OK\r\nContent-Length: 200000\r\n\r\n".utf8) + repeatElement(0, count: 200_000))
         self.peer.exchange()
-        #expect(most == HTTP3Configuration.maxUnacknowledged + 16_384)
+        #expect(most == HTTP3Configuration.maxUnacknowledgedBytes + 16_384)
         #expect(self.peer.responses[stream]?.body.count == 200_000)
     }
 

@@ -142,7 +142,7 @@ import Testing
 
     @Test func statelessResponsesNeverAmplify() async throws {
         let first = try #require(QUICPeer(connects: false).nextPacket())
-        let (keys, id) = (QUICPeer.keys, QUICPeer.keys.current.makeID(QUICPeer.home, slot: 0))
+        let (keys, id) = (QUICPeer.keys, QUICPeer.keys.current.makeConnectionID(QUICPeer.home, slot: 0))
         try await checkProperty(1_000) { generator in
             let peer = QUICPeer(connects: false)
             let head = generator.mutated(Array(first.prefix(40)), pieces: ["\0", "\u{14}", "\u{7F}"])
@@ -154,8 +154,8 @@ import Testing
                     guard let packet = QUICPacket(datagram) else { return [] }
                     let opening = QUICInitialPacket(packet, from: client, keys: keys, date: 0)
                     return [
-                        packet.form == .otherVersion ? packet.writeVersionNegotiation(to: peer.packetBuffer) : 0,
-                        packet.form == .short
+                        packet.headerForm == .otherVersion ? packet.writeVersionNegotiation(to: peer.packetBuffer) : 0,
+                        packet.headerForm == .short
                             ? packet.writeStatelessReset(to: peer.packetBuffer, key: keys.current) : 0,
                         opening?.writeRejection(to: peer.packetBuffer) ?? 0,
                         opening?.writeRetry(to: peer.packetBuffer, id: id, client: client, keys: keys, date: 0) ?? 0,

@@ -23,8 +23,8 @@ struct QUICPacketTests {
 
     @Test("IDs are unique, expose their slot, and reveal their socket group only to members")
     func ids() {
-        let ids = (0..<256).map { self.keys.current.makeID(self.home, slot: $0) }
-        #expect(ids.map(\.socketSlot) == Array(0..<256) && Set(ids.map(\.block)).count == 256)
+        let ids = (0..<256).map { self.keys.current.makeConnectionID(self.home, slot: $0) }
+        #expect(ids.map(\.socketSlot) == Array(0..<256) && Set(ids.map(\.encryptedBlock)).count == 256)
         #expect(ids.allSatisfy { $0.kind == .client && self.keys.current.socketGroup(of: $0) == self.home })
         #expect(QUICKeys(SymmetricKey(data: [2])).current.socketGroup(of: ids[0]) != self.home)
     }
@@ -32,10 +32,10 @@ struct QUICPacketTests {
     @Test("socket groups differ by host, node, address and port")
     func homes() {
         let others = [
-            QUICSocketGroupID(.host("b"), address: "::", port: 443),
-            QUICSocketGroupID(.node("a"), address: "::", port: 443),
-            QUICSocketGroupID(.host("a"), address: "0.0.0.0", port: 443),
-            QUICSocketGroupID(.host("a"), address: "::", port: 444),
+            QUICSocketGroupID(.host("b"), addressHash: "::", port: 443),
+            QUICSocketGroupID(.node("a"), addressHash: "::", port: 443),
+            QUICSocketGroupID(.host("a"), addressHash: "0.0.0.0", port: 443),
+            QUICSocketGroupID(.host("a"), addressHash: "::", port: 444),
         ]
         #expect(Set(others + [self.home]).count == 5)
     }
@@ -61,7 +61,9 @@ struct QUICPacketTests {
         let rotating = QUICKeys(SymmetricKey(data: [2]), others: [SymmetricKey(data: [1])])
         #expect(datagram.withUnsafeBytes { RelayedPacket($0, keys: rotating) } == relayed)
         #expect(
-            datagram.withUnsafeBytes { QUICPacket($0)?.id.map { $0.kind == .returned && $0.socketSlot == 7 } } == true
+            datagram.withUnsafeBytes {
+                QUICPacket($0)?.destinationConnectionID.map { $0.kind == .returned && $0.socketSlot == 7 }
+            } == true
         )
         for index in datagram.indices {
             var changed = datagram
@@ -89,7 +91,7 @@ struct QUICPacketTests {
 
     @Test("a Retry token validates one address for ten seconds on all members")
     func retry() throws {
-        let (peer, id) = (QUICPeer(connects: false), self.keys.current.makeID(self.home, slot: 0))
+        let (peer, id) = (QUICPeer(connects: false), self.keys.current.makeConnectionID(self.home, slot: 0))
         let retry = self.response(to: try #require(peer.nextPacket())) { packet, room in
             QUICPeer.address.withUnsafeBytes { client in
                 QUICInitialPacket(packet, from: client, keys: self.keys, date: 0)?

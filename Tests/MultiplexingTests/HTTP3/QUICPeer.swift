@@ -77,7 +77,7 @@ final class QUICPeer {
     }
 
     static let keys = QUICKeys(SymmetricKey(data: [1]))
-    static let home = QUICSocketGroupID(.host("a"), address: "::", port: 443)
+    static let home = QUICSocketGroupID(.host("a"), addressHash: "::", port: 443)
     /// The raw socket address of 127.0.0.1:1.
     static let address: [UInt8] =
         withUnsafeBytes(of: UInt16(2)) { Array($0) } + [0, 1, 127, 0, 0, 1] + repeatElement(0, count: 8)
@@ -222,17 +222,17 @@ extension QUICPeer: StreamSessionDelegate, QUICSessionDelegate, PacketSink {
         return user
     }
 
-    func issueID() -> (id: ConnectionID, key: QUICKeys.Key)? {
-        (Self.keys.current.makeID(Self.home, slot: 0), Self.keys.current)
+    func issueConnectionID() -> (id: ConnectionID, key: QUICKeys.Key)? {
+        (Self.keys.current.makeConnectionID(Self.home, slot: 0), Self.keys.current)
     }
 
-    func retire(_ id: ConnectionID) {}
+    func retireConnectionID(_ id: ConnectionID) {}
 
     func identity(for name: String?) -> QUICIdentity? {
         Self.certificate.flatMap { QUICIdentity(chain: $0.chain, key: $0.key) }
     }
 
-    func accepts(name: String?, certificates: [[UInt8]]) -> Bool {
+    func acceptsClient(name: String?, certificates: [[UInt8]]) -> Bool {
         self.name = name
         return self.acceptsClient
     }

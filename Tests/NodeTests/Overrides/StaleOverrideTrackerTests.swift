@@ -39,10 +39,10 @@ import Testing
     func kept() {
         let time = HybridTime(milliseconds: 1_700_000_000_000)
         var decision = BackendOverride(subject: Self.subject, value: 1, time: time, origin: "a")
-        #expect(!decision.isPermanent && decision.timeLeft(wall: time.milliseconds) == nil)
+        #expect(!decision.isPermanent && decision.remainingMilliseconds(wall: time.milliseconds) == nil)
         decision.expiry = BackendOverride.permanentExpiry(from: time.milliseconds)
-        #expect(decision.isPermanent && decision.timeLeft(wall: time.milliseconds) == nil)
+        #expect(decision.isPermanent && decision.remainingMilliseconds(wall: time.milliseconds) == nil)
         decision.expiry = time.milliseconds + 8_760 * 3_600_000
-        #expect(!decision.isPermanent && decision.timeLeft(wall: time.milliseconds) == 8_760 * 3_600_000)
+        #expect(!decision.isPermanent && decision.remainingMilliseconds(wall: time.milliseconds) == 8_760 * 3_600_000)
     }
 }

@@ -21,7 +21,7 @@ struct OrderedCertificateTests {
             return SharedRecord(subject: subject, generation: 1, tieBreaker: 0, text: text)
         }
         let records = [
-            record(job.certificateSubject, certificate), record(SharedAccount.subject(authority), account),
+            record(job.certificateRecordKey, certificate), record(SharedAccount.recordKey(authority), account),
         ]
         return String(decoding: CertificateFileContents(records: records).bytes, as: UTF8.self)
     }

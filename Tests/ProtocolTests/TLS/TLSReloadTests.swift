@@ -116,33 +116,33 @@ struct TLSReloadTests {
             Listener.TLS(
                 certificates: [files],
                 minimumVersion: .version12,
-                ciphers: TLSCiphers.intermediate,
+                ciphers: TLSCiphers.mozillaIntermediate,
                 handshakes: .defaults
             )
         )
         let context = tls.snapshot.context
-        #expect(tls.refresh() == .none)
+        #expect(tls.reloadIfChanged() == .none)
         let whole = try authority.directory.text(of: "one.pem")
         _ = try authority.directory.write("one.pem", String(whole.prefix(200)))
-        #expect(tls.refresh() == .none)
-        guard case .rejected(let reason) = tls.refresh() else {
+        #expect(tls.reloadIfChanged() == .none)
+        guard case .rejected(let reason) = tls.reloadIfChanged() else {
             Issue.record("nobody is told")
             return
         }
         #expect(reason.hasPrefix("\(one.certificate): contains no PEM certificate"))
-        #expect(tls.refresh() == .none)
+        #expect(tls.reloadIfChanged() == .none)
         #expect(tls.snapshot.context === context)
         // The same certificate again: sessions stay valid.
         _ = try authority.directory.write("one.pem", whole)
-        #expect(tls.refresh() == .reloaded)
+        #expect(tls.reloadIfChanged() == .reloaded)
         #expect(tls.snapshot.context === context)
         // Replace the key and then the certificate, with a check in between.
         let two = try authority.issue("two", "DNS:a.example")
         rename(two.key, one.key)
-        #expect(tls.refresh() == .none)
+        #expect(tls.reloadIfChanged() == .none)
         rename(two.certificate, one.certificate)
-        #expect(tls.refresh() == .reloaded)
+        #expect(tls.reloadIfChanged() == .reloaded)
         #expect(tls.snapshot.context !== context)
-        #expect(tls.refresh() == .none)
+        #expect(tls.reloadIfChanged() == .none)
     }
 }

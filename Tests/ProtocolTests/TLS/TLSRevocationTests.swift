@@ -61,24 +61,24 @@ struct TLSRevocationTests {
         var configured = Listener.TLS(
             certificates: [CertificateFiles(certificate: own.certificate, key: own.key)],
             minimumVersion: .version12,
-            ciphers: TLSCiphers.intermediate,
+            ciphers: TLSCiphers.mozillaIntermediate,
             handshakes: .defaults
         )
         let list = try authority.revoke()
         configured.clientCertificates = .init(caFile: authority.certificate, crlFile: list, areRequired: true)
         let (now, hour) = (Int(time(nil)), 3_600)
         let tls = try ListenerTLS(configured)
-        #expect(tls.unloggedRejections(at: now) == [])
-        let told = tls.unloggedRejections(at: now + 2 * hour)
+        #expect(tls.crlProblemsToLog(at: now) == [])
+        let told = tls.crlProblemsToLog(at: now + 2 * hour)
         #expect(told.count == 1)
         #expect(told.first?.hasPrefix("\(list): the CRL of CN=Test Authority expired on 2") == true, "\(told)")
-        #expect(tls.unloggedRejections(at: now + 3 * hour - 1) == [])
-        #expect(tls.unloggedRejections(at: now + 3 * hour) == told)
+        #expect(tls.crlProblemsToLog(at: now + 3 * hour - 1) == [])
+        #expect(tls.crlProblemsToLog(at: now + 3 * hour) == told)
         // A reload reports the problem itself.
         let next = try ListenerTLS(configured, previous: tls)
-        #expect(next.unloggedRejections(at: now + 3 * hour) == [])
-        #expect(next.unloggedRejections(at: now) == [])
-        #expect(next.unloggedRejections(at: now + 3 * hour) == told)
+        #expect(next.crlProblemsToLog(at: now + 3 * hour) == [])
+        #expect(next.crlProblemsToLog(at: now) == [])
+        #expect(next.crlProblemsToLog(at: now + 3 * hour) == told)
     }
 
     @Test("validation reports CAs without a valid CRL, and invalid CRL files")

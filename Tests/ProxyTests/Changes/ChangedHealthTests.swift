@@ -86,7 +86,7 @@ struct ChangedHealthTests {
             await node.change([])
             #expect(try await client.response().hasPrefix("HTTP/1.1 503 "))
             #expect(node.server.criticalPoolsDown == ["main"])
-            #expect(try await node.report().removedCounts.requests == 1)
+            #expect(try await node.report().removedBackendCounts.requests == 1)
         }
     }
 
@@ -147,7 +147,7 @@ struct ChangedHealthTests {
                 await node.change([servers[number % 3].backend(), servers[(number + 1) % 3].backend()])
                 let pool = try await node.report()
                 #expect(pool.responses["200"] == number)
-                #expect(pool.backends.reduce(pool.removedCounts.requests) { $0 + $1.counts.requests } == number)
+                #expect(pool.backends.reduce(pool.removedBackendCounts.requests) { $0 + $1.counts.requests } == number)
             }
         }
     }

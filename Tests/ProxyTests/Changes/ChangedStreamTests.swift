@@ -47,7 +47,7 @@ struct ChangedStreamTests {
             await node.change([])
             let streams = try #require(await node.server.report().listeners.first?.streams)
             #expect(streams.map(\.total).reduce(0, +) == 2)
-            #expect(streams.map(\.sent).reduce(0, +) > 0)
+            #expect(streams.map(\.bytesSent).reduce(0, +) > 0)
         }
     }
 

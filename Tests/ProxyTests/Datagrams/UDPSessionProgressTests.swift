@@ -5,54 +5,54 @@ import Testing
 @Suite struct UDPSessionProgressTests {
     @Test func session_completes_after_the_expected_responses() {
         var progress = UDPSessionProgress(responsesPerRequest: 2)
-        progress.clientSent(1, now: 0)
+        progress.recordClientDatagrams(1, now: 0)
         #expect(progress.outstandingResponses == 2 && !progress.isComplete)
-        progress.backendSent(1)
-        progress.clientSent(1, now: 0)
+        progress.recordBackendDatagrams(1)
+        progress.recordClientDatagrams(1, now: 0)
         #expect(progress.outstandingResponses == 3)
-        progress.backendSent(3)
+        progress.recordBackendDatagrams(3)
         #expect(progress.isComplete)
         // More responses than expected.
-        progress.backendSent(1)
+        progress.recordBackendDatagrams(1)
         #expect(progress.outstandingResponses == 0)
     }
 
     @Test func session_without_a_response_count_ends_only_when_idle() {
         var progress = UDPSessionProgress(responsesPerRequest: nil)
-        progress.clientSent(1, now: 0)
-        progress.backendSent(5)
+        progress.recordClientDatagrams(1, now: 0)
+        progress.recordBackendDatagrams(5)
         #expect(progress.outstandingResponses == nil && !progress.isComplete)
     }
 
     @Test func session_with_zero_responses_completes_immediately() {
         var progress = UDPSessionProgress(responsesPerRequest: 0)
-        progress.clientSent(1, now: 0)
+        progress.recordClientDatagrams(1, now: 0)
         #expect(progress.isComplete)
     }
 
     @Test func client_is_verified_when_it_sends_after_a_response() {
         var progress = UDPSessionProgress(responsesPerRequest: nil)
-        progress.clientSent(1, now: 0)
-        progress.clientSent(1, now: 0)
-        #expect(!progress.isVerified)
-        progress.backendSent(1)
-        #expect(!progress.isVerified)
-        progress.clientSent(1, now: 0)
-        #expect(progress.isVerified)
+        progress.recordClientDatagrams(1, now: 0)
+        progress.recordClientDatagrams(1, now: 0)
+        #expect(!progress.isSourceAddressVerified)
+        progress.recordBackendDatagrams(1)
+        #expect(!progress.isSourceAddressVerified)
+        progress.recordClientDatagrams(1, now: 0)
+        #expect(progress.isSourceAddressVerified)
     }
 
     @Test func backend_is_silent_only_while_the_client_waits() {
         var progress = UDPSessionProgress(responsesPerRequest: nil)
         let second: UInt64 = 1_000_000_000
         #expect(!progress.isBackendSilent(now: 100 * second))
-        progress.clientSent(1, now: 100 * second)
-        progress.clientSent(1, now: 102 * second)
+        progress.recordClientDatagrams(1, now: 100 * second)
+        progress.recordClientDatagrams(1, now: 102 * second)
         #expect(!progress.isBackendSilent(now: 102 * second))
         #expect(progress.isBackendSilent(now: 103 * second))
         // An idle client does not make the backend silent.
-        progress.backendSent(1)
+        progress.recordBackendDatagrams(1)
         #expect(!progress.isBackendSilent(now: 200 * second))
-        progress.clientSent(1, now: 200 * second)
+        progress.recordClientDatagrams(1, now: 200 * second)
         progress.resetResponseTimer()
         #expect(!progress.isBackendSilent(now: 300 * second))
     }

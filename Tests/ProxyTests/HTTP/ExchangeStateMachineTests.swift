@@ -23,9 +23,9 @@ import Testing
         for reused in [false, true] {
             machine.requestBegan(isIdempotent: true, hasBody: true, keepAlive: true, isHTTP10: false)
             #expect(machine.isActive && machine.request == .receivingBody && machine.response == .pending)
-            machine.attached(reused: reused)
+            machine.upstreamAttached(reused: reused)
             #expect(machine.upstream == .attached(reused: reused))
-            machine.bodySentWithoutCopy()
+            machine.markBodyNotReplayable()
             #expect(!machine.isReplayable)
             machine.requestEnded()
             #expect(machine.request == .complete)
@@ -41,7 +41,7 @@ import Testing
         func leaves(idempotent: Bool = true, body: Bool = false, after step: (inout Machine) -> Void = { _ in }) -> Bool
         {
             var machine = machine(idempotent: idempotent, body: body)
-            machine.attached(reused: true)
+            machine.upstreamAttached(reused: true)
             step(&machine)
             let before = machine.upstream
             let leaves = machine.backendWentDown()
@@ -54,26 +54,26 @@ import Testing
         #expect(!leaves(body: true))
         #expect(
             !leaves(body: true) {
-                $0.bodySentWithoutCopy()
+                $0.markBodyNotReplayable()
                 $0.requestEnded()
             }
         )
         #expect(!leaves { _ = $0.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: false) })
-        #expect(!leaves { $0.queued() })
-        #expect(!leaves { for _ in 1..<RetryRules.defaultAttempts { $0.attached(reused: false) } })
+        #expect(!leaves { $0.requestQueued() })
+        #expect(!leaves { for _ in 1..<RetryRules.defaultAttempts { $0.upstreamAttached(reused: false) } })
     }
 
     @Test func new_request_resets_the_state() {
         var machine = machine(idempotent: false, body: true, keepAlive: false, http10: true)
-        for _ in 0..<RetryRules.defaultAttempts { machine.connecting() }
-        machine.bodySentWithoutCopy()
+        for _ in 0..<RetryRules.defaultAttempts { machine.connectStarted() }
+        machine.markBodyNotReplayable()
         _ = machine.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: true)
         _ = machine.responseEnded(unreadBytes: false)
         machine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: true, isHTTP10: false)
         #expect(machine.isReplayable && !machine.closeAfterResponse && machine.request == .complete)
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         let interim = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
         #expect(interim == .forwardInterim)
         #expect(machine.localResponseBegan(closing: false, draining: false) == false)
@@ -85,8 +85,8 @@ import Testing
     @Test(arguments: [true, false], [true, false])
     func connect_failure_is_retried_for_any_request(idempotent: Bool, sentWithoutCopy: Bool) {
         var machine = machine(idempotent: idempotent, body: true)
-        if sentWithoutCopy { machine.bodySentWithoutCopy() }
-        machine.connecting()
+        if sentWithoutCopy { machine.markBodyNotReplayable() }
+        machine.connectStarted()
         #expect(machine.upstream == .connecting)
         #expect(machine.attemptFailed(.connect(.connectionRefused)) == .retryOnOtherBackend)
         #expect(machine.upstream == .none)
@@ -114,27 +114,27 @@ import Testing
     @Test(arguments: closed)
     func closed_connection_is_retried_only_for_repeatable_requests(row: Closed) {
         var machine = machine(idempotent: row.idempotent, body: true)
-        machine.attached(reused: row.reused)
-        if !row.replayable { machine.bodySentWithoutCopy() }
+        machine.upstreamAttached(reused: row.reused)
+        if !row.replayable { machine.markBodyNotReplayable() }
         #expect(machine.attemptFailed(.closed) == row.action)
         #expect(machine.upstream == .none)
     }
 
     @Test func refused_stream_is_retried_for_any_method() {
         var machine = machine(idempotent: false, body: true)
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         #expect(machine.attemptFailed(.refused) == .retryOnNewConnection)
-        machine.attached(reused: false)
-        machine.bodySentWithoutCopy()
+        machine.upstreamAttached(reused: false)
+        machine.markBodyNotReplayable()
         #expect(machine.attemptFailed(.refused) == .respond(.connectionTerminated))
     }
 
     @Test func new_connection_closing_after_a_stale_one_retries_another_backend() {
         var machine = machine()
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
-        machine.connecting()
-        machine.attached(reused: false)
+        machine.connectStarted()
+        machine.upstreamAttached(reused: false)
         #expect(machine.attemptFailed(.closed) == .retryOnOtherBackend)
     }
 
@@ -142,9 +142,9 @@ import Testing
         for failure in [Machine.AttemptFailure.connect(.connectTimeout), .closed] {
             var machine = machine()
             for attempt in 1...RetryRules.defaultAttempts {
-                machine.connecting()
+                machine.connectStarted()
                 // Connecting and attaching are one attempt.
-                if failure == .closed { machine.attached(reused: false) }
+                if failure == .closed { machine.upstreamAttached(reused: false) }
                 let last = Machine.FailureAction.respond(failure.reason)
                 #expect(
                     machine.attemptFailed(failure)
@@ -157,7 +157,7 @@ import Testing
     @Test func leased_connections_count_as_attempts() {
         var machine = machine()
         for attempt in 1...RetryRules.defaultAttempts {
-            machine.attached(reused: true)
+            machine.upstreamAttached(reused: true)
             let isLast = attempt == RetryRules.defaultAttempts
             // A close counts as a stale connection only once.
             let next = attempt == 1 ? Machine.FailureAction.retryOnNewConnection : .retryOnOtherBackend
@@ -167,22 +167,22 @@ import Testing
 
     @Test func stream_reset_is_not_a_stale_connection() {
         var machine = machine()
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.reset) == .retryOnOtherBackend)
         var order = self.machine(idempotent: false)
-        order.attached(reused: true)
+        order.upstreamAttached(reused: true)
         #expect(order.attemptFailed(.reset) == .respond(.connectionTerminated))
     }
 
     @Test func queueing_is_not_an_attempt() {
         var machine = machine()
         for _ in 0..<(2 * RetryRules.defaultAttempts) {
-            machine.queued()
+            machine.requestQueued()
             #expect(machine.upstream == .queued)
-            machine.detached()
+            machine.upstreamDetached()
             #expect(machine.upstream == .none)
         }
-        machine.connecting()
+        machine.connectStarted()
         #expect(machine.attemptFailed(.connect(.connectionRefused)) == .retryOnOtherBackend)
     }
 
@@ -196,7 +196,7 @@ import Testing
     @Test func interim_heads_are_forwarded_for_http_1_1() {
         for status in [100, 102, 103, 199] {
             var machine = machine()
-            machine.attached(reused: true)
+            machine.upstreamAttached(reused: true)
             let action = machine.responseHead(status: status, keepAlive: true, endsByClosing: false, draining: true)
             #expect(action == .forwardInterim)
             #expect(machine.response == .pending && !machine.closeAfterResponse)
@@ -224,7 +224,7 @@ import Testing
     @Test func requested_upgrade_is_accepted() {
         var machine = machine()
         machine.upgradeRequested()
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         let early = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
         #expect(early == .forwardInterim)
         let head = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
@@ -238,7 +238,7 @@ import Testing
     func a_tunnel_ends_with_both_connections(clientFinishes: Bool, backendFinishes: Bool) {
         var machine = machine()
         machine.upgradeRequested()
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         _ = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
         machine.tunnelOpened()
         #expect(machine.isTunnel && machine.isActive && machine.request == .tunnel && machine.response == .tunnel)
@@ -256,12 +256,12 @@ import Testing
     @Test func upgrade_request_does_not_carry_over() {
         var machine = machine()
         machine.upgradeRequested()
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         let rejection = machine.responseHead(status: 426, keepAlive: true, endsByClosing: false, draining: false)
         #expect(rejection == .forward(close: false))
         #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: true, downstream: .keep))
         machine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: true, isHTTP10: false)
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         #expect(machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false) == .invalid)
     }
 
@@ -282,7 +282,7 @@ import Testing
         let (client, backend, byClosing) = (bit(0), bit(1), bit(2))
         let (draining, unfinished, unread) = (bit(3), bit(4), bit(5))
         var machine = machine(body: true, keepAlive: client)
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         if !unfinished { machine.requestEnded() }
         let head = machine.responseHead(status: 200, keepAlive: backend, endsByClosing: byClosing, draining: draining)
         let close = !client || byClosing || draining || unfinished
@@ -294,7 +294,7 @@ import Testing
 
     @Test func connection_close_holds_if_the_body_ends_during_the_response() {
         var machine = machine(body: true)
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         let head = machine.responseHead(status: 413, keepAlive: true, endsByClosing: false, draining: false)
         #expect(head == .forward(close: true))
         machine.requestEnded()
@@ -318,7 +318,7 @@ import Testing
 
     @Test func an_aborted_exchange_ends_its_connection() {
         var machine = machine(body: true)
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         machine.aborted()
         #expect(!machine.isActive && machine.upstream == .none && machine.response == .complete)
         #expect(machine.closeAfterResponse)

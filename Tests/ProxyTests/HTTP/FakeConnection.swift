@@ -138,11 +138,11 @@ final class FakeConnection: Connection {
         if self.closesWhenSent { self.close() }
     }
 
-    override func holdHandshake(_ isHeld: Bool) { self.isHandshakeHeld = isHeld }
+    override func setHandshakeACKDelayed(_ isHeld: Bool) { self.isHandshakeHeld = isHeld }
 
     override func read() { self.isReadRequested = true }
 
-    override var mayHaveMore: Bool { false }
+    override var mayHaveMoreInput: Bool { false }
 
     override func endOutput() {
         self.flush()

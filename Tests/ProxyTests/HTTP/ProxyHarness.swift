@@ -218,9 +218,9 @@ final class ProxyHarness {
             isUsable: isUsable,
             acceptsNewTraffic: isUsable,
             isDown: isUsable.map { !$0 },
-            keepsConnections: isUsable,
+            keepsIdleConnections: isUsable,
             isDrained: present.isDrained,
-            endsStreams: present.endsStreams
+            shouldCloseTCPStreams: present.shouldCloseTCPStreams
         )
         self.worker.publish(snapshot, for: supervisor.shared)
         self.settle()
@@ -228,7 +228,7 @@ final class ProxyHarness {
 
     /// Waits for credential checks on other threads, then delivers their results.
     func awaitAuthResults() {
-        while self.server.authCache.hasPendingChecks { usleep(20) }
+        while self.server.authCache.hasPendingVerifications { usleep(20) }
         self.loop.acceptCrossThreadTasks()
         self.settle()
     }

@@ -10,29 +10,29 @@ import Testing
 
     @Test func a_few_retries_are_always_allowed() {
         var budget = RetryBudget(percent: 0, minimum: 3)
-        let taken = (0..<5).map { _ in budget.tryWithdraw(now: 77 * Self.second) }
+        let taken = (0..<5).map { _ in budget.tryConsumeRetry(now: 77 * Self.second) }
         #expect(taken == [true, true, true, false, false])
         // They expire after exactly ten seconds.
-        let later = [87 * Self.second - 1, 87 * Self.second].map { budget.tryWithdraw(now: $0) }
+        let later = [87 * Self.second - 1, 87 * Self.second].map { budget.tryConsumeRetry(now: $0) }
         #expect(later == [false, true])
     }
 
     @Test func percentage_of_requests_adds_to_the_minimum() {
         var budget = RetryBudget(percent: 20, minimum: 1)
         for _ in 0..<50 { budget.requestBegan(now: 5 * Self.second) }
-        let taken = (0..<20).count { _ in budget.tryWithdraw(now: 6 * Self.second) }
+        let taken = (0..<20).count { _ in budget.tryConsumeRetry(now: 6 * Self.second) }
         #expect(taken == 11)
     }
 
     @Test func nil_percentage_is_unlimited() {
         var budget = RetryBudget(percent: nil, minimum: 0)
-        #expect((0..<1_000).allSatisfy { _ in budget.tryWithdraw(now: 0) })
+        #expect((0..<1_000).allSatisfy { _ in budget.tryConsumeRetry(now: 0) })
     }
 
     @Test func event_loops_split_the_minimum() {
         for loops in [1, 4, 256] {
             var budget = RetryBudget(percent: 0, loops: loops)
-            let taken = (0..<1_000).count { _ in budget.tryWithdraw(now: 0) }
+            let taken = (0..<1_000).count { _ in budget.tryConsumeRetry(now: 0) }
             #expect(taken == max(1, 100 / loops))
         }
     }
@@ -57,7 +57,7 @@ import Testing
             } else {
                 let recent = requests.count { $0 + 10 > second }
                 let isAllowed = retries.count { $0 + 10 > second } < minimum + recent * percent / 100
-                #expect(budget.tryWithdraw(now: now) == isAllowed)
+                #expect(budget.tryConsumeRetry(now: now) == isAllowed)
                 if isAllowed { retries.append(second) }
             }
         }

@@ -23,13 +23,13 @@ import Testing
 
     @Test func only_configured_failures_are_retried() {
         var refused = self.machine { $0.onConnectFailure = false }
-        refused.connecting()
+        refused.connectStarted()
         #expect(refused.attemptFailed(.connect(.connectionRefused)) == .respond(.connectionRefused))
         var reset = self.machine { $0.onReset = false }
-        reset.attached(reused: false)
+        reset.upstreamAttached(reused: false)
         #expect(reset.attemptFailed(.closed) == .respond(.connectionTerminated))
         reset = self.machine { $0.onConnectFailure = false }
-        reset.attached(reused: false)
+        reset.upstreamAttached(reused: false)
         #expect(reset.attemptFailed(.closed) == .retryOnOtherBackend)
     }
 
@@ -37,8 +37,8 @@ import Testing
     func attempt_limit_follows_the_rules(attempts: Int) {
         var machine = self.machine { $0.maxAttempts = attempts }
         for attempt in 1...attempts {
-            machine.connecting()
-            machine.attached(reused: false)
+            machine.connectStarted()
+            machine.upstreamAttached(reused: false)
             #expect(machine.canFailOver == (attempt < attempts))
             let isLast = attempt == attempts
             #expect(machine.attemptFailed(.closed) == (isLast ? .respond(.connectionTerminated) : .retryOnOtherBackend))
@@ -50,10 +50,10 @@ import Testing
             $0.maxAttempts = 1
             $0.onReset = false
         }
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
-        machine.connecting()
-        machine.attached(reused: false)
+        machine.connectStarted()
+        machine.upstreamAttached(reused: false)
         #expect(machine.attemptFailed(.closed) == .respond(.connectionTerminated))
     }
 
@@ -64,28 +64,28 @@ import Testing
             return false
         }
         var machine = self.machine()
-        machine.connecting()
+        machine.connectStarted()
         // No backend has processed this request.
         #expect(
             machine.attemptFailed(.connect(.connectTimeout), hasRetryBudget: isAffordable()) == .retryOnOtherBackend
         )
-        machine.attached(reused: true)
+        machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .retryOnNewConnection)
         #expect(asked == 0)
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .respond(.connectionTerminated))
         #expect(asked == 1)
         var order = self.machine(idempotent: false)
-        order.attached(reused: false)
+        order.upstreamAttached(reused: false)
         #expect(order.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .respond(.connectionTerminated))
         #expect(asked == 1)
     }
 
     @Test func a_post_reaches_a_second_backend_only_where_the_rules_allow_it() {
         for isAllowed in [false, true] {
-            var machine = self.machine(idempotent: false) { $0.includesNonIdempotent = isAllowed }
+            var machine = self.machine(idempotent: false) { $0.retriesNonIdempotent = isAllowed }
             #expect(machine.isTreatedAsIdempotent == isAllowed)
-            machine.attached(reused: false)
+            machine.upstreamAttached(reused: false)
             #expect(machine.canFailOver == isAllowed)
             #expect(
                 machine.attemptFailed(.closed) == (isAllowed ? .retryOnOtherBackend : .respond(.connectionTerminated))
@@ -96,9 +96,9 @@ import Testing
     @Test func failover_is_allowed_only_while_invisible_to_the_client() {
         var machine = self.machine(body: true)
         #expect(!machine.canFailOver)
-        machine.connecting()
+        machine.connectStarted()
         #expect(!machine.canFailOver)
-        machine.attached(reused: false)
+        machine.upstreamAttached(reused: false)
         // The rest of the body would have to be sent to both.
         #expect(!machine.canFailOver)
         machine.requestEnded()
@@ -109,16 +109,16 @@ import Testing
         var answered = machine
         _ = answered.responseHead(status: 503, keepAlive: true, endsByClosing: false, draining: false)
         #expect(!answered.canFailOver)
-        machine.bodySentWithoutCopy()
+        machine.markBodyNotReplayable()
         #expect(!machine.canFailOver)
     }
 
     @Test func falling_back_to_an_earlier_attempt_is_not_a_new_attempt() {
         var machine = self.machine { $0.maxAttempts = 2 }
-        machine.attached(reused: true)
-        machine.detached()
-        machine.connecting()
-        machine.reattached()
+        machine.upstreamAttached(reused: true)
+        machine.upstreamDetached()
+        machine.connectStarted()
+        machine.upstreamReattached()
         // The connection no longer counts as reused, so its close is a failure. Both attempts are spent.
         #expect(machine.upstream == .attached(reused: false) && !machine.canFailOver)
         #expect(machine.attemptFailed(.closed) == .respond(.connectionTerminated))
@@ -127,7 +127,7 @@ import Testing
     @Test func next_request_resets_to_the_default_rules() {
         var machine = self.machine(idempotent: false) {
             $0.maxAttempts = 1
-            $0.includesNonIdempotent = true
+            $0.retriesNonIdempotent = true
             $0.retriesOnStatusOrTimeout = true
         }
         machine.aborted()
@@ -142,7 +142,7 @@ import Testing
         retries.attempts = 2
         retries.includesNonIdempotent = true
         let plan = RetryPolicy(retries)
-        #expect(plan.rules.retriesOnStatusOrTimeout && plan.rules.includesNonIdempotent && plan.rules.maxAttempts == 2)
+        #expect(plan.rules.retriesOnStatusOrTimeout && plan.rules.retriesNonIdempotent && plan.rules.maxAttempts == 2)
         #expect([200, 429, 500, 502, 503, 504].filter(plan.isRetriable(status:)) == [502, 503])
         retries.statuses = []
         retries.perTryTimeout = .milliseconds(20)

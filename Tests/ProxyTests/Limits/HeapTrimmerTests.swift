@@ -5,7 +5,7 @@ import Testing
 @testable import Proxy
 
 @Suite struct HeapTrimmerTests {
-    private static let much = HeapTrimPolicy.minBytes
+    private static let much = HeapTrimPolicy.minBytesToTrim
 
     @Test func heap_is_trimmed_when_memory_stays_unused() {
         var policy = HeapTrimPolicy()

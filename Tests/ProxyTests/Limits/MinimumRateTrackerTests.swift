@@ -10,8 +10,8 @@ import Testing
         var tracker = MinimumRateTracker(rate: 100, gracePeriod: 30 * Self.second)
         for part in 0..<parts {
             let now = UInt64(part) * 10 * Self.second
-            tracker.waitEnded(now: now)
-            tracker.waitBegan(now: now)
+            tracker.endWaitingForClient(now: now)
+            tracker.beginWaitingForClient(now: now)
         }
         return tracker
     }
@@ -25,14 +25,14 @@ import Testing
 
     @Test func time_spent_waiting_for_the_backend_does_not_count() {
         var tracker = MinimumRateTracker(rate: 100, gracePeriod: Self.second)
-        tracker.waitBegan(now: 0)
-        tracker.waitEnded(now: Self.second)
+        tracker.beginWaitingForClient(now: 0)
+        tracker.endWaitingForClient(now: Self.second)
         // The backend is slow.
-        tracker.waitEnded(now: 1_000 * Self.second)
+        tracker.endWaitingForClient(now: 1_000 * Self.second)
         #expect(!tracker.isTooSlow(bytes: 0))
-        tracker.waitBegan(now: 1_000 * Self.second)
-        tracker.waitBegan(now: 1_001 * Self.second)
-        tracker.waitEnded(now: 1_002 * Self.second)
+        tracker.beginWaitingForClient(now: 1_000 * Self.second)
+        tracker.beginWaitingForClient(now: 1_001 * Self.second)
+        tracker.endWaitingForClient(now: 1_002 * Self.second)
         #expect(tracker.isTooSlow(bytes: 199) && !tracker.isTooSlow(bytes: 200))
     }
 }

@@ -70,18 +70,18 @@ import Testing
         let before = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(before)
         pool.publish(before.snapshot)
-        #expect(pool.usedBackends.isEmpty)
+        #expect(pool.instantiatedBackends.isEmpty)
         let after = try self.supervisor("max_connections: 4", previous: before)
         let next = LoopPool(worker: self.worker, shared: after.shared, snapshot: after.snapshot, previous: pool)
         // A request that began before the reload.
         pool.backends[1].counts.requests += 1
-        #expect(next.usedBackends.map(\.counts.requests) == [0, 1])
+        #expect(next.instantiatedBackends.map(\.counts.requests) == [0, 1])
     }
 
     @Test func the_pool_is_full_before_its_backends_are() throws {
         let supervisor = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(supervisor)
-        #expect(supervisor.backendList.hasLimits)
+        #expect(supervisor.backendList.hasConnectionLimits)
         let first = pool.backends[0]
         let pick = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
         let second = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
@@ -115,18 +115,18 @@ import Testing
             for _ in 0..<taken { slots.release() }
             return taken
         }
-        supervisor.checkingMembers = ["own", "b"]
+        supervisor.healthCheckingMembers = ["own", "b"]
         self.report(supervisor, 7, from: "b")
         // Half of what is left, rounded up.
         #expect(free() == 2)
         self.report(supervisor, 10, from: "b")
         #expect(free() == 0)
         #expect(offers.count == 0)
-        supervisor.forget("b")
+        supervisor.removeMemberReports("b")
         #expect(offers.count == 1)
         // A member that has not reported is assumed to use its share.
         #expect(free() == 5)
-        supervisor.checkingMembers = ["own"]
+        supervisor.healthCheckingMembers = ["own"]
         supervisor.recordReportedInFlight()
         #expect(free() == 10)
     }

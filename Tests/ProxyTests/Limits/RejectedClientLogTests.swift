@@ -16,7 +16,7 @@ import Testing
     func sums() {
         var all = RejectedClientLog()
         func logged(at seconds: Int) -> [String] {
-            all.takeDue(now: .seconds(seconds)).map { "\($0.refusals.client) \($0.refusals.count)" }
+            all.takeEntriesDueForLogging(now: .seconds(seconds)).map { "\($0.refusals.client) \($0.refusals.count)" }
         }
         var worker = self.rejected(2)
         all.merge(worker.take())
@@ -37,6 +37,6 @@ import Testing
         var all = self.rejected(1)
         all.add(.rateLimited, by: nil, at: "db")
         all.add(.clientLimit, by: nil, at: "dns")
-        #expect(all.takeDue(now: .zero).count == 3)
+        #expect(all.takeEntriesDueForLogging(now: .zero).count == 3)
     }
 }

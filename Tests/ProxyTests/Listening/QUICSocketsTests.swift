@@ -35,11 +35,15 @@ struct QUICSocketsTests {
 
     @Test("a packet goes to the slot in its connection ID, even if that slot is not accepting")
     func issuedIDs() throws {
-        #expect(!self.sockets.updateSteering(Array(self.sockets.claimSlots(4).prefix(1)), accepting: true).attachFailed)
+        #expect(
+            !self.sockets.updateSteering(Array(self.sockets.claimSlots(4).prefix(1)), accepting: true)
+                .steeringAttachFailed
+        )
         for slot in 0..<4 {
-            let id = self.key.makeID(QUICSocketGroupID(.node("a"), address: "", port: 1), slot: slot).withBytes {
-                Array($0)
-            }
+            let id = self.key.makeConnectionID(QUICSocketGroupID(.node("a"), addressHash: "", port: 1), slot: slot)
+                .withBytes {
+                    Array($0)
+                }
             #expect(try [self.slot(of: [0x40] + id + [0]), self.slot(of: self.long(id))] == [slot, slot])
         }
     }

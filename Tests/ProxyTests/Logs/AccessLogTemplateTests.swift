@@ -18,7 +18,7 @@ import Testing
         redacts: Bool = true,
         isStdout: Bool = false
     ) throws -> String {
-        let template = AccessLogTemplate(Template(text, isForLog: true), redacts: redacts, isStdout: isStdout)
+        let template = AccessLogTemplate(Template(text, isForLog: true), redactsURLs: redacts, isStdout: isStdout)
         var kept = ByteBuffer()
         template.begin(
             &kept,

@@ -37,9 +37,9 @@ import Testing
             isUsable: [],
             acceptsNewTraffic: [],
             isDown: [],
-            keepsConnections: [],
+            keepsIdleConnections: [],
             isDrained: [],
-            endsStreams: []
+            shouldCloseTCPStreams: []
         )
         return (worker, LoopPool(worker: worker, shared: shared, snapshot: snapshot))
     }
@@ -96,7 +96,7 @@ import Testing
         var line = try self.begin("PUT /a?b=c HTTP/1.1\r\nHost: example.com:80\r\n\r\n")
         var record = ExchangeRecord()
         record.begin(now: 1_000_000_000)
-        record.sentAt = 1_000_042_000
+        record.requestSentAt = 1_000_042_000
         record.responseStartedAt = 1_012_345_678
         record.status = 200
         record.bytesOut = 1_234

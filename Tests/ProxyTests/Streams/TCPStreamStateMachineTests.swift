@@ -7,7 +7,7 @@ import Testing
     private func open() -> TCPStreamStateMachine {
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
-        machine.connecting()
+        machine.connectStarted()
         #expect(machine.connected() == .none)
         #expect(machine.phase == .open)
         return machine
@@ -55,7 +55,7 @@ import Testing
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
         #expect(machine.halfClosed(.client, isEarly: false) == .none)
-        machine.connecting()
+        machine.connectStarted()
         #expect(machine.connected() == .finish(.backend))
         // The backend closes in response to the client's half-close, so there is no retry.
         #expect(machine.halfClosed(.backend, isEarly: true) == .finish(.client))
@@ -65,9 +65,9 @@ import Testing
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
         for attempt in 1...TCPStreamStateMachine.maxAttempts {
-            machine.connecting()
+            machine.connectStarted()
             #expect(machine.closed(.backend, isBroken: true, isEarly: false) == .retry)
-            #expect(machine.mayTryAgain == (attempt < TCPStreamStateMachine.maxAttempts))
+            #expect(machine.canTryAnotherBackend == (attempt < TCPStreamStateMachine.maxAttempts))
         }
     }
 
@@ -93,7 +93,7 @@ import Testing
     @Test func client_close_cancels_the_connect() {
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
-        machine.connecting()
+        machine.connectStarted()
         #expect(machine.closed(.client, isBroken: false, isEarly: false) == .reset(.backend))
         #expect(machine.phase == .finished)
     }

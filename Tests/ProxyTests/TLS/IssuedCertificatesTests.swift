@@ -26,7 +26,7 @@ import Testing
             certificates: files,
             acmeNames: automatic,
             minimumVersion: .version12,
-            ciphers: TLSCiphers.intermediate,
+            ciphers: TLSCiphers.mozillaIntermediate,
             handshakes: .defaults
         )
         return try ListenerTLS(configured, issued: issued)
@@ -42,9 +42,9 @@ import Testing
         #expect(tls.snapshot.context === before, "sessions of clients stay valid")
         var published = CertificateStateMachine.Published()
         published.certificates["b.test"] = try self.certificate("b.test")
-        #expect(!tls.isOutdated)
+        #expect(!tls.hasOutdatedACMECertificates)
         #expect(issued.replace(published) == [])
-        #expect(tls.isOutdated)
+        #expect(tls.hasOutdatedACMECertificates)
         try tls.load()
         #expect(tls.identities.map(\.names) == [["b.test"], ["a.test"]])
         #expect(tls.snapshot.context !== before)

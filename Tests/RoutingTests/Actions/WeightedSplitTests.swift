@@ -7,7 +7,10 @@ import Testing
 
 @Suite struct WeightedSplitTests {
     private func split(_ weights: [Int]) -> WeightedSplit {
-        WeightedSplit(weights.enumerated().map { Route.WeightedTarget(pool: $0.offset, weight: $0.element) }, key: nil)
+        WeightedSplit(
+            weights.enumerated().map { Route.WeightedTarget(pool: $0.offset, weight: $0.element) },
+            hashKeySource: nil
+        )
     }
 
     @Test(arguments: [[95, 5], [1], [0, 1], [1, 0], [3, 0, 2, 0, 5], [1_000_000, 1]])
@@ -40,7 +43,10 @@ import Testing
 
     @Test func keys_that_differ_little_are_spread() {
         let split = self.split([1, 1])
-        let counts = (0..<10_000).map { split.target(for: WeightedSplit.mix(UInt64($0)))?.pool ?? 0 }.reduce(0, +)
+        let counts = (0..<10_000).map { split.target(for: WeightedSplit.remixHashKey(UInt64($0)))?.pool ?? 0 }.reduce(
+            0,
+            +
+        )
         #expect((4_600...5_400).contains(counts))
     }
 }

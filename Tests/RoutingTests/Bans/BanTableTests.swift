@@ -27,13 +27,15 @@ import Testing
         func reject(_ client: String, status: Int = 429, isLocal: Bool = true, at seconds: UInt64...) {
             for second in seconds {
                 let outcome = BanCandidate.Outcome(status: status, isLocalResponse: isLocal, isFailedLogin: false)
-                rule.candidate(at: IPAddress(client))?.record(outcome, now: second * 1_000)
+                rule.banCandidate(at: IPAddress(client))?.record(outcome, now: second * 1_000)
             }
         }
 
         /// The end time, in seconds, of the ban that is active at `second`.
         func end(of client: String, at second: UInt64) -> UInt64? {
-            IPAddress(client).flatMap { banTable.record(for: $0, now: second * 1_000) }.map { $0.entry.end / 1_000 }
+            IPAddress(client).flatMap { banTable.activeRecord(for: $0, now: second * 1_000) }.map {
+                $0.entry.end / 1_000
+            }
         }
     }
 
@@ -55,7 +57,7 @@ import Testing
         var lengths: [UInt64] = []
         for start: UInt64 in [1_000, 2_000, 3_000, 4_000, 100_000, 101_000, 102_000] {
             if start == 102_000 {
-                _ = node.banTable.set(
+                _ = node.banTable.setBan(
                     try #require(BanSubject("192.0.2.1")),
                     until: 101_010_000,
                     reason: "",
@@ -88,11 +90,11 @@ import Testing
         ] {
             let subject = try #require(BanSubject(text))
             #expect(BanSubject(subject.key).text == text)
-            _ = banTable.set(subject, until: 9, limit: limit, reason: "", now: 1)
+            _ = banTable.setBan(subject, until: 9, limit: limit, reason: "", now: 1)
         }
         let asked = ["192.0.2.7", "198.51.100.1", "198.51.100.200", "2001:db8:1::1", "2001:db9::1", "2001:db9::2"]
         #expect(
-            asked.map { IPAddress($0).flatMap { banTable.record(for: $0, now: 2) }?.entry.inlineValue } == [
+            asked.map { IPAddress($0).flatMap { banTable.activeRecord(for: $0, now: 2) }?.entry.inlineValue } == [
                 0, 9, nil, 0, 0, nil,
             ]
         )

@@ -74,7 +74,7 @@ import Testing
         let text = "[\(String(repeating: "1,", count: 3_000))1]"
         #expect(self.find([["0"]: 0], in: text) == ["1"])
         let budget = MatchBudget()
-        budget.reset(usedNanoseconds: MatchBudget.maxTime + 1)
+        budget.reset(usedNanoseconds: MatchBudget.maxCPUNanoseconds + 1)
         #expect(self.find([["0"]: 0], in: text, within: budget) == ["unclear"])
     }
 

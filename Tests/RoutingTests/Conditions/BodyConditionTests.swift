@@ -109,6 +109,6 @@ import Testing
         #expect(try target("/", nil) == .needsBody)
         #expect(try target("/", #"{"a":"x"}"#) == .pool(1))
         #expect(try target("/", #"{"a":"y"}"#) == .pool(2))
-        #expect(router.bodyLimit == 100)
+        #expect(router.maxInspectedBodySize == 100)
     }
 }

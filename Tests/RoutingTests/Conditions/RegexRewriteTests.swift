@@ -19,6 +19,6 @@ import Testing
     }
 
     @Test func negationAnchorsEveryAlternative() throws {
-        #expect(try matches(Pattern.negated(of: "(?:a)|(?:b)"), "ab") == true)
+        #expect(try matches(Pattern.negatedRegex(of: "(?:a)|(?:b)"), "ab") == true)
     }
 }

@@ -44,8 +44,8 @@ import Testing
         #expect(!table.acquire(Self.key, limit: 4))
         table.receive([self.report(0)], from: "c")
         #expect(table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4))
-        table.forget("b")
-        table.forget("b")
+        table.removeNodeCounts("b")
+        table.removeNodeCounts("b")
         #expect(
             table.acquire(Self.key, limit: 4) && table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4)
         )
@@ -84,11 +84,13 @@ import Testing
     @Test("counts are per limit, survive a limit change, and skip exempt clients")
     func limiter() throws {
         let counts = ClientConnectionCounts()
-        let generator = LimiterFactory(listener: "web", table: TokenBucketTable(sets: 1), clients: counts)
+        let generator = LimiterFactory(listener: "web", table: TokenBucketTable(setCount: 1), connectionCounts: counts)
         func enters(_ limit: Int, _ client: String, _ headers: String..., key: Pool.HashKey = .clientIP) throws -> Bool
         {
             let exempt = AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)
-            let limiter = try #require(generator.make(ClientLimit(connections: limit, key: key, except: [exempt])))
+            let limiter = try #require(
+                generator.makeLimiter(ClientLimit(connections: limit, key: key, except: [exempt]))
+            )
             let address = try #require(IPAddress(client))
             let outcome = Sample.withRequest(headers: headers) { parser, bytes in
                 limiter.admit(RequestView(parser, bytes, client: RequestClient(address: address)))
@@ -124,7 +126,7 @@ import Testing
         let limits = listeners.map { listener in
             L4ClientLimits(
                 listener,
-                factory: LimiterFactory(listener: listener.name, table: TokenBucketTable(sets: 16))
+                factory: LimiterFactory(listener: listener.name, table: TokenBucketTable(setCount: 16))
             )
         }
         #expect(limits[0] == nil)

@@ -7,7 +7,7 @@ import Testing
 @testable import Routing
 
 @Suite struct RateLimiterTests {
-    private let table = TokenBucketTable(sets: 16)
+    private let table = TokenBucketTable(setCount: 16)
 
     /// A limiter that allows each key one request per hour.
     private func limiter(_ key: Pool.HashKey?, owner: String = "web", hours: Int = 1) -> RateLimiter {

@@ -27,7 +27,7 @@ import Testing
         func measure(seed: UInt64 = 1) -> (ofLimit: Double, ofRequests: Double) {
             let seconds = 60.0
             let bucket = TokenBucket(RateLimit(requests: 100, period: .seconds(1), burst: self.burst, key: nil))
-            let tables = (0..<self.nodes).map { _ in TokenBucketTable(sets: 1) }
+            let tables = (0..<self.nodes).map { _ in TokenBucketTable(setCount: 1) }
             var random = FastGenerator(seed: seed)
             func unit() -> Double { Double(random.below(1 << 30) + 1) / Double(1 << 30) }
             var reports = tables.map { _ in unit() * 0.1 }
@@ -37,9 +37,9 @@ import Testing
                 // Reports that are due before the request.
                 while let next = reports.indices.min(by: { reports[$0] < reports[$1] }), reports[next] < time {
                     let now = Self.nanoseconds(reports[next])
-                    for use in tables[next].takeUnreported(atMost: 64, now: now) {
+                    for use in tables[next].takeUnreportedUsage(atMost: 64, now: now) {
                         for other in tables.indices where other != next && unit() > self.loss {
-                            tables[other].charge(use.nanoseconds, key: use.key, now: now)
+                            tables[other].chargeRemoteUsage(use.nanoseconds, key: use.key, now: now)
                         }
                     }
                     reports[next] += 0.1

@@ -10,7 +10,7 @@ import Testing
     private let bucket = TokenBucket(RateLimit(requests: 10, period: .seconds(1), burst: 5, key: nil))
     private let now: UInt64 = 1 << 50
 
-    private func hash(_ number: Int) -> UInt64 { WeightedSplit.mix(UInt64(number)) }
+    private func hash(_ number: Int) -> UInt64 { WeightedSplit.remixHashKey(UInt64(number)) }
 
     /// Takes tokens until there is none.
     private func drain(_ table: TokenBucketTable, _ key: UInt64, at now: UInt64) -> Int {
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func each_key_has_a_bucket_of_its_own() {
-        let table = TokenBucketTable(sets: 512)
+        let table = TokenBucketTable(setCount: 512)
         for key in 0..<100 { #expect(self.drain(table, self.hash(key), at: self.now) == 5) }
         for key in 0..<100 { #expect(self.drain(table, self.hash(key), at: self.now + 200_000_000) == 2) }
         // Key 0, which marks free entries, works like any other.
@@ -26,7 +26,7 @@ import Testing
     }
 
     @Test func a_limited_key_is_not_evicted_by_many_others() {
-        let table = TokenBucketTable(sets: 16)
+        let table = TokenBucketTable(setCount: 16)
         let greedy = (0..<32).map { self.hash($0) }
         for key in greedy { #expect(self.drain(table, key, at: self.now) == 5) }
         for key in 1_000..<50_000 {
@@ -37,7 +37,7 @@ import Testing
     }
 
     @Test func a_refilled_bucket_is_evicted_without_loss() {
-        let table = TokenBucketTable(sets: 1)
+        let table = TokenBucketTable(setCount: 1)
         for round in 0..<100 {
             // The table holds eight buckets, and all refill within half a second.
             let time = self.now + UInt64(round) * 500_000_000
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test func event_loops_share_a_bucket() async {
-        let table = TokenBucketTable(sets: 4)
+        let table = TokenBucketTable(setCount: 4)
         let bucket = TokenBucket(RateLimit(requests: 1_000, period: .seconds(1), burst: 1_000, key: nil))
         let now = self.now
         let taken = await withTaskGroup(of: Int.self) { group in
@@ -62,40 +62,40 @@ import Testing
     // MARK: Other nodes
 
     @Test func remote_consumption_is_deducted() {
-        let table = TokenBucketTable(sets: 4)
-        table.charge(300_000_000, key: 7, now: self.now)
+        let table = TokenBucketTable(setCount: 4)
+        table.chargeRemoteUsage(300_000_000, key: 7, now: self.now)
         #expect(self.drain(table, 7, at: self.now) == 2)
-        table.charge(1_000_000_000, key: 7, now: self.now)
+        table.chargeRemoteUsage(1_000_000_000, key: 7, now: self.now)
         #expect(table.take(from: self.bucket, key: 7, now: self.now) == 1_100_000_000)
         // Reported consumption is capped at one week.
-        for _ in 0..<3 { table.charge(.max, key: 7, now: self.now) }
+        for _ in 0..<3 { table.chargeRemoteUsage(.max, key: 7, now: self.now) }
         #expect(self.drain(table, 7, at: self.now + 7 * 86_400 * 1_000_000_000) == 5)
     }
 
     @Test func consumption_is_reported_once_until_refilled() {
-        let table = TokenBucketTable(sets: 4)
-        #expect(table.takeUnreported(atMost: 9, now: self.now).isEmpty)
+        let table = TokenBucketTable(setCount: 4)
+        #expect(table.takeUnreportedUsage(atMost: 9, now: self.now).isEmpty)
         for key in 1...3 as ClosedRange<UInt64> {
             for _ in 0..<key { _ = table.take(from: self.bucket, key: key, now: self.now) }
         }
         // By then the first bucket is full again.
-        let reported = table.takeUnreported(atMost: 9, now: self.now + 100_000_000)
+        let reported = table.takeUnreportedUsage(atMost: 9, now: self.now + 100_000_000)
         #expect(reported.map(\.key) == [2, 3] && reported.map(\.nanoseconds) == [200_000_000, 300_000_000])
-        #expect(table.takeUnreported(atMost: 9, now: self.now + 100_000_000).isEmpty)
+        #expect(table.takeUnreportedUsage(atMost: 9, now: self.now + 100_000_000).isEmpty)
         // Remote consumption is not reported again.
-        table.charge(1_000_000_000, key: 5, now: self.now)
-        #expect(table.takeUnreported(atMost: 9, now: self.now).isEmpty)
+        table.chargeRemoteUsage(1_000_000_000, key: 5, now: self.now)
+        #expect(table.takeUnreportedUsage(atMost: 9, now: self.now).isEmpty)
     }
 
     @Test func all_consumption_is_eventually_reported() {
-        let table = TokenBucketTable(sets: 16)
+        let table = TokenBucketTable(setCount: 16)
         for key in 1...20 as ClosedRange<UInt64> {
             for _ in 0..<(1 + key % 5) { _ = table.take(from: self.bucket, key: key, now: self.now) }
         }
         var reported: [UInt64: UInt64] = [:]
         var last = UInt64.max
         for _ in 0..<5 {
-            let part = table.takeUnreported(atMost: 4, now: self.now)
+            let part = table.takeUnreportedUsage(atMost: 4, now: self.now)
             #expect(part.count == 4)
             // The most used buckets are reported first.
             let most = part.map(\.nanoseconds).max() ?? 0
@@ -104,6 +104,6 @@ import Testing
             for (key, nanoseconds) in part { reported[key, default: 0] += nanoseconds }
         }
         for key in 1...20 as ClosedRange<UInt64> { #expect(reported[key] == (1 + key % 5) * 100_000_000) }
-        #expect(table.takeUnreported(atMost: 4, now: self.now).isEmpty)
+        #expect(table.takeUnreportedUsage(atMost: 4, now: self.now).isEmpty)
     }
 }

@@ -38,7 +38,7 @@ import Testing
             return
         }
         #expect(fullAt == 1 << 60 + 86_400 * 1_000_000_000)
-        #expect(self.bucket(1_000_000).interval == 1_000)
+        #expect(self.bucket(1_000_000).tokenRefillInterval == 1_000)
         // A second does not divide evenly by three, but all three tokens must fit.
         let uneven = self.bucket(3)
         var moment: UInt64 = 7
@@ -61,7 +61,7 @@ import Testing
         let bucket = TokenBucket(
             RateLimit(requests: 1_000, period: .seconds(Int64(milliseconds)), burst: burst, key: nil)
         )
-        #expect(bucket.interval == UInt64(milliseconds) * 1_000_000)
+        #expect(bucket.tokenRefillInterval == UInt64(milliseconds) * 1_000_000)
         var now = UInt64(random.below(1 << 30)) * 1_000_000
         var fullAt: UInt64 = 0
         // Milliseconds' worth of tokens.

@@ -56,7 +56,7 @@ import Testing
         )
         func waits(_ key: Pool.HashKey?, from client: String = "192.0.2.1") throws -> Bool {
             let rate = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: key)
-            let limit = RequestLimit.rate(RateLimiter(rate, owner: "web", table: TokenBucketTable(sets: 1)))
+            let limit = RequestLimit.rate(RateLimiter(rate, owner: "web", table: TokenBucketTable(setCount: 1)))
             let client = RequestClient(address: IPAddress(client))
             let found = Sample.withRequest(headers: ["X-User: root"]) { parser, bytes in
                 let request = RequestView(parser, bytes, client: client, maps: maps, identityHeaders: self.before)

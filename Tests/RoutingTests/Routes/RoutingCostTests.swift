@@ -67,7 +67,7 @@ import Testing
 
     @Test func an_exhausted_budget_yields_no_route() throws {
         let budget = MatchBudget()
-        budget.reset(usedNanoseconds: MatchBudget.maxTime + 1)
+        budget.reset(usedNanoseconds: MatchBudget.maxCPUNanoseconds + 1)
         let target = try self.target(
             { Route.Match(cookies: [Route.NamedValue(name: "tenant", value: .exact($0))]) },
             headers: ["Cookie: tenant=t1"],

@@ -9,7 +9,7 @@ import Testing
 
 @Suite struct TCPRouterTests {
     private func pool(_ router: TCPRouter, _ name: String?, _ protocols: String...) -> Int? {
-        router.poolIndex(for: ClientHello(serverName: name, protocols: protocols))
+        router.poolIndex(for: ClientHello(serverName: name, alpnProtocols: protocols))
     }
 
     @Test func the_first_route_that_matches_serves() {
@@ -52,9 +52,9 @@ import Testing
         #expect(router.poolIndex(for: ClientHello(serverName: "a"), from: outside) == 2)
         #expect(router.poolIndex(for: nil, from: outside) == 3 && router.poolIndex(for: nil, from: nil) == 3)
         // Only clients whose route depends on the ClientHello must send one.
-        #expect(!router.needsHello(of: inside) && router.needsHello(of: outside))
+        #expect(!router.needsClientHello(of: inside) && router.needsClientHello(of: outside))
         let byClient = TCPRouter([StreamRoute(client: office, pool: 1), StreamRoute(pool: 2)])
-        #expect(!byClient.inspectsClientHello && !byClient.needsHello(of: outside))
+        #expect(!byClient.inspectsClientHello && !byClient.needsClientHello(of: outside))
     }
 
     @Test func clients_without_tls_may_have_a_route_of_their_own() {
@@ -92,7 +92,7 @@ import Testing
                     (route.names.isEmpty || route.names.contains { self.covers($0, name) })
                         && (route.protocols.isEmpty || route.protocols.contains(where: offered.contains))
                 }
-                #expect(router.poolIndex(for: ClientHello(serverName: name, protocols: offered)) == expected?.pool)
+                #expect(router.poolIndex(for: ClientHello(serverName: name, alpnProtocols: offered)) == expected?.pool)
             }
         }
     }

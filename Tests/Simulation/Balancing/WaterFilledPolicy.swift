@@ -34,8 +34,8 @@ struct WaterFilledPolicy: DispatchPolicy {
     }
 
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
-        let counts = load.inFlight.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
-        let report = WaterFilling.Report(counts: counts, arrivalRate: load.arrivalRate)
+        let counts = load.inFlight.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
+        let report = ClusterLoadEstimator.Report(counts: counts, arrivalRate: load.arrivalRate)
         coordinator.receive(report, from: Self.name(member), now: .seconds(now))
     }
 
@@ -44,7 +44,7 @@ struct WaterFilledPolicy: DispatchPolicy {
     }
 
     mutating func setMembers(_ live: [Int], at now: Double) {
-        coordinator.setMembers(live.map { WaterFilling.Member(name: Self.name($0)) })
+        coordinator.setMembers(live.map { ClusterLoadEstimator.Member(name: Self.name($0)) })
     }
 
     mutating func setWeights(_ weights: [Int], at now: Double) {

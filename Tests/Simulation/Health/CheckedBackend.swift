@@ -21,7 +21,7 @@ final class CheckedBackend {
 
     init(_ place: BackendGroundTruth.BackendID, verdict: any SimulatedHealthState, alone: SimulatedChecks) {
         self.place = place
-        nextEvent = verdict.nextTickAt
+        nextEvent = verdict.nextEvaluationAt
         key = BackendKey(rawValue: UInt64(place.pool * 100 + place.backend + 1_000))
         self.verdict = verdict
         self.alone = alone

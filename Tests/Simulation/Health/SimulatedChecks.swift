@@ -29,7 +29,7 @@ struct SimulatedChecks {
     mutating func checkSoon(_ now: Duration, using random: inout SeededGenerator) {
         guard let due else { return }
         let delay = CheckSchedule(interval: settings.interval)
-            .fastDelay(threshold: settings.unhealthyThreshold, using: &random)
+            .fastRecheckDelay(threshold: settings.unhealthyThreshold, using: &random)
         self.due = min(due, now + delay)
     }
 

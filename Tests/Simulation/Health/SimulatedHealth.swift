@@ -59,7 +59,7 @@ final class SimulatedHealth {
                     HealthOutcome(
                         state: verdict.state,
                         since: backend.changedAt,
-                        isChecking: verdict.isChecking,
+                        isChecking: verdict.isCheckingLocally,
                         isUsed: isPoolDown ? verdict.isDownOnlyByPeers : verdict.state == .up,
                         isOwnDown: (backend.checks?.history.state ?? backend.lastFound) == .down,
                         alone: backend.alone.history.state,
@@ -189,7 +189,7 @@ final class SimulatedHealth {
         _ now: Duration,
         _ random: inout SeededGenerator
     ) {
-        backend.nextEvent = backend.verdict.nextTickAt
+        backend.nextEvent = backend.verdict.nextEvaluationAt
         switch change.checkAction {
         case .unchanged: break
         case .startChecking, .checkNow:

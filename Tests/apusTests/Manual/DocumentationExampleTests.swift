@@ -83,7 +83,7 @@ struct DocumentationExampleTests {
     func command(_ example: Example) throws {
         let words = Self.words(example.text)
         let program = try #require(Self.program(in: words))
-        let arguments = CheckCommand.arguments(from: Array(words[(program + 1)...]))
+        let arguments = CheckCommand.translateCompatibilityArguments(from: Array(words[(program + 1)...]))
         #expect(throws: Never.self) { try Apus.parseAsRoot(arguments) }
     }
 

@@ -31,7 +31,7 @@ struct DatagramMetrics: Sendable {
         Self.add(UInt64(count), at: Int(loss.rawValue), to: &self.dropCounts, count: DatagramDropReason.allCases.count)
     }
 
-    mutating func countEnd(_ end: UDPSessionEndReason) {
+    mutating func countSessionEnd(_ end: UDPSessionEndReason) {
         Self.add(1, at: Int(end.rawValue), to: &self.endReasonCounts, count: UDPSessionEndReason.allCases.count)
     }
 

@@ -5,7 +5,7 @@ import Glibc
 /// The ancillary data of a datagram; see cmsg(3).
 struct ControlMessages {
     /// A buffer size that fits all supported control messages.
-    static let size = 128
+    static let bufferSize = 128
     /// The size of `cmsghdr`: length, level and type.
     private static let headerSize = MemoryLayout<Int>.size + 8
 
@@ -57,7 +57,7 @@ struct ControlMessages {
     static func write(localAddress: LocalAddress, isIPv6: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
         let size = isIPv6 ? 20 : 12
         let (level, type) = isIPv6 ? (CInt(IPPROTO_IPV6), IPV6_PKTINFO) : (CInt(IPPROTO_IP), IP_PKTINFO)
-        let data = Self.writeHeader(level: level, type: type, size: size, at: pointer)
+        let data = Self.writeHeader(level: level, type: type, bufferSize: size, at: pointer)
         // Leave the interface index at 0 so that the routing table selects the outgoing interface.
         data.initializeMemory(as: UInt8.self, repeating: 0, count: size)
         if isIPv6 { localAddress.write(to: data, count: 16) } else { localAddress.write(to: data + 4, count: 4) }
@@ -67,13 +67,13 @@ struct ControlMessages {
     /// Writes the ECN field, and returns the number of bytes used.
     static func write(ecn: UInt8, toIPv4: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
         let (level, type) = toIPv4 ? (CInt(IPPROTO_IP), IP_TOS) : (CInt(IPPROTO_IPV6), IPV6_TCLASS)
-        Self.writeHeader(level: level, type: type, size: 4, at: pointer).storeBytes(of: CInt(ecn), as: CInt.self)
+        Self.writeHeader(level: level, type: type, bufferSize: 4, at: pointer).storeBytes(of: CInt(ecn), as: CInt.self)
         return Self.alignedLength(Self.headerSize + 4)
     }
 
     /// Writes the UDP GSO segment size, and returns the number of bytes used.
     static func write(segmentSize: Int, to pointer: UnsafeMutableRawPointer) -> Int {
-        let data = Self.writeHeader(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, size: 2, at: pointer)
+        let data = Self.writeHeader(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, bufferSize: 2, at: pointer)
         data.storeBytes(of: UInt16(truncatingIfNeeded: segmentSize), as: UInt16.self)
         return Self.segmentMessageSize
     }
@@ -81,10 +81,10 @@ struct ControlMessages {
     private static func writeHeader(
         level: CInt,
         type: CInt,
-        size: Int,
+        bufferSize: Int,
         at pointer: UnsafeMutableRawPointer
     ) -> UnsafeMutableRawPointer {
-        pointer.storeBytes(of: Self.headerSize + size, as: Int.self)
+        pointer.storeBytes(of: Self.headerSize + bufferSize, as: Int.self)
         pointer.storeBytes(of: level, toByteOffset: MemoryLayout<Int>.size, as: CInt.self)
         pointer.storeBytes(of: type, toByteOffset: MemoryLayout<Int>.size + 4, as: CInt.self)
         return pointer + Self.headerSize

@@ -48,7 +48,7 @@ final class DatagramBatch {
         alignment: 32
     )
     private let controlBuffer = UnsafeMutableRawPointer.allocate(
-        byteCount: DatagramBatch.slotCount * ControlMessages.size,
+        byteCount: DatagramBatch.slotCount * ControlMessages.bufferSize,
         alignment: 16
     )
     private let payloadBuffer = UnsafeMutableRawPointer.allocate(
@@ -56,14 +56,14 @@ final class DatagramBatch {
         alignment: 4_096
     )
     /// The data to send from each slot.
-    private var outgoing = [ReceivedDatagrams](
+    private var outgoingDatagrams = [ReceivedDatagrams](
         repeating: ReceivedDatagrams(byteCount: 0, segmentSize: 0),
         count: DatagramBatch.slotCount
     )
     /// The number of leading slots that hold unsent responses.
     ///
     /// The rest are free for receiving.
-    private var pendingCount = 0
+    private var unsentSlotCount = 0
     private var replySocket: DatagramReplySocket?
 
     init() {
@@ -103,16 +103,16 @@ final class DatagramBatch {
     /// The caller must pass it to `enqueueResponse`.
     func nextFreeSlot(for replySocket: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
         self.flushIfNeeded(for: replySocket)
-        return (self.pendingCount, self.payloadBuffer + self.pendingCount * Self.slotSize)
+        return (self.unsentSlotCount, self.payloadBuffer + self.unsentSlotCount * Self.slotSize)
     }
 
     private func flushIfNeeded(for replySocket: DatagramReplySocket) {
-        if self.pendingCount == Self.slotCount || self.replySocket?.socket != replySocket.socket { self.flush() }
+        if self.unsentSlotCount == Self.slotCount || self.replySocket?.socket != replySocket.socket { self.flush() }
         self.replySocket = replySocket
     }
 
     private func receive(from socket: CInt, atMost limit: Int) -> ReceiveResult {
-        let first = self.pendingCount
+        let first = self.unsentSlotCount
         let room = UInt32(min(limit, Self.slotCount - first))
         let count = clinux_receive(socket, self.messageHeaders + first, room, CInt(MSG_DONTWAIT), nil)
         return count < 0 ? .failure(errno) : .datagrams(first..<first + Int(count))
@@ -127,7 +127,7 @@ final class DatagramBatch {
 
     func controlMessages(_ slot: Int) -> ControlMessages {
         ControlMessages(
-            self.controlBuffer + slot * ControlMessages.size,
+            self.controlBuffer + slot * ControlMessages.bufferSize,
             count: Int(self.messageHeaders[slot].message.control_length)
         )
     }
@@ -156,8 +156,8 @@ final class DatagramBatch {
                 name_length: UInt32(RawSocketAddress.size),
                 pieces: self.iovecs + slot,
                 piece_count: 1,
-                control: self.controlBuffer + slot * ControlMessages.size,
-                control_length: UInt(ControlMessages.size),
+                control: self.controlBuffer + slot * ControlMessages.bufferSize,
+                control_length: UInt(ControlMessages.bufferSize),
                 flags: 0
             )
         }
@@ -174,7 +174,7 @@ final class DatagramBatch {
         self.messageHeaders[slot].message.name = nil
         self.messageHeaders[slot].message.name_length = 0
         self.prepare(slot, arrival, control: 0)
-        return self.sendSingle(slot, by: socket)
+        return self.sendSlot(slot, by: socket)
     }
 
     /// Queues a slot to be sent to a client with the rest of this event loop iteration's datagrams.
@@ -184,11 +184,11 @@ final class DatagramBatch {
             control = ControlMessages.write(
                 localAddress: path.local,
                 isIPv6: self.replySocket?.isIPv6 ?? false,
-                to: self.controlBuffer + slot * ControlMessages.size
+                to: self.controlBuffer + slot * ControlMessages.bufferSize
             )
         }
         if ecn != 0 {
-            let pointer = self.controlBuffer + slot * ControlMessages.size + control
+            let pointer = self.controlBuffer + slot * ControlMessages.bufferSize + control
             control += ControlMessages.write(
                 ecn: ecn,
                 toIPv4: path.client.address?.isIPv4 == true,
@@ -199,28 +199,28 @@ final class DatagramBatch {
             to: self.addressBuffer + slot * RawSocketAddress.size
         )
         self.prepare(slot, arrival, control: control)
-        self.pendingCount = slot + 1
+        self.unsentSlotCount = slot + 1
     }
 
     /// Sends all queued datagrams.
     func flush() {
-        guard self.pendingCount > 0, let replySocket = self.replySocket else { return }
+        guard self.unsentSlotCount > 0, let replySocket = self.replySocket else { return }
         var next = 0
-        while next < self.pendingCount {
-            let count = UInt32(self.pendingCount - next)
+        while next < self.unsentSlotCount {
+            let count = UInt32(self.unsentSlotCount - next)
             let sent = clinux_send(replySocket.socket, self.messageHeaders + next, count, Self.sendFlags)
             if sent > 0 {
                 next += Int(sent)
                 continue
             }
             // The error belongs to the first unsent datagram.
-            if self.sendSingle(next, by: replySocket.socket) != 0 {
-                replySocket.onDropped(self.outgoing[next].count)
+            if self.sendSlot(next, by: replySocket.socket) != 0 {
+                replySocket.onDropped(self.outgoingDatagrams[next].count)
             }
             next += 1
         }
-        self.reset(0..<self.pendingCount)
-        self.pendingCount = 0
+        self.reset(0..<self.unsentSlotCount)
+        self.unsentSlotCount = 0
     }
 
     /// Sets a slot's length and segment size.
@@ -229,7 +229,7 @@ final class DatagramBatch {
     private func prepare(_ slot: Int, _ arrival: ReceivedDatagrams, control: Int) {
         var control = control
         if arrival.segmentSize > 0 {
-            let pointer = self.controlBuffer + slot * ControlMessages.size + control
+            let pointer = self.controlBuffer + slot * ControlMessages.bufferSize + control
             control += ControlMessages.write(segmentSize: arrival.segmentSize, to: pointer)
         }
         self.messageHeaders[slot].message.control_length = UInt(control)
@@ -238,7 +238,7 @@ final class DatagramBatch {
             start: self.payloadBuffer + slot * Self.slotSize,
             count: UInt(arrival.byteCount)
         )
-        self.outgoing[slot] = arrival
+        self.outgoingDatagrams[slot] = arrival
     }
 
     /// Sends one slot, falling back to one call per datagram if GSO fails.
@@ -246,9 +246,9 @@ final class DatagramBatch {
     /// GSO fails if the device does not support it or the segments exceed the path MTU.
     ///
     /// Returns ECONNREFUSED only if nothing was sent, so the caller can resend the whole slot to another backend.
-    private func sendSingle(_ slot: Int, by socket: CInt) -> CInt {
+    private func sendSlot(_ slot: Int, by socket: CInt) -> CInt {
         guard clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) < 1 else { return 0 }
-        let (code, arrival) = (errno, self.outgoing[slot])
+        let (code, arrival) = (errno, self.outgoingDatagrams[slot])
         guard arrival.segmentSize > 0, [EIO, EINVAL, EMSGSIZE].contains(code) else { return code }
         // The segment size is the last of the control messages.
         self.messageHeaders[slot].message.control_length -= UInt(ControlMessages.segmentMessageSize)

@@ -5,8 +5,8 @@ import NIOCore
 
 /// The destination address of a client's datagram; empty if the listener is bound to a single address.
 struct LocalAddress: Hashable, BitwiseCopyable {
-    private var firstWord: UInt64 = 0
-    private var secondWord: UInt64 = 0
+    private var firstEightBytes: UInt64 = 0
+    private var lastEightBytes: UInt64 = 0
 
     init() {}
 

@@ -27,7 +27,7 @@ enum DatagramSocket {
     /// Throws ``ListeningSocket/Failure``.
     static func reserve(_ endpoint: Endpoint) throws -> ListeningSocket {
         guard case .ip(let host, let port) = endpoint else {
-            throw ListeningSocket.Failure(address: endpoint.text, call: "UDP needs an IP address", errno: EINVAL)
+            throw ListeningSocket.Failure(address: endpoint.text, systemCall: "UDP needs an IP address", errno: EINVAL)
         }
         let wanted = try SocketAddress(ipAddress: host, port: port)
         // Bind without `SO_REUSEPORT` first, or the kernel might assign a port that other sockets already share.
@@ -46,7 +46,7 @@ enum DatagramSocket {
         }
         self.setOption(SO_REUSEPORT, to: 1, on: socket)
         guard let address = ListeningSocket.boundAddress(of: socket), self.stopReceiving(socket) else {
-            let failure = ListeningSocket.Failure(address: endpoint.text, call: "connect", errno: errno)
+            let failure = ListeningSocket.Failure(address: endpoint.text, systemCall: "connect", errno: errno)
             close(socket)
             throw failure
         }
@@ -96,13 +96,13 @@ enum DatagramSocket {
     private static func bind(_ address: SocketAddress, isShared: Bool) throws -> (socket: CInt, isAhead: Bool) {
         let text = Endpoint(address).text
         let socket = self.makeSocket(address)
-        guard socket >= 0 else { throw ListeningSocket.Failure(address: text, call: "socket", errno: errno) }
+        guard socket >= 0 else { throw ListeningSocket.Failure(address: text, systemCall: "socket", errno: errno) }
         if isShared { self.setOption(SO_REUSEPORT, to: 1, on: socket) }
         // Make `[::]` dual-stack regardless of the net.ipv6.bindv6only sysctl.
         if case .v6 = address { self.setOption(IPV6_V6ONLY, to: 0, level: CInt(IPPROTO_IPV6), on: socket) }
         var isFreeBound = false
         guard ListeningSocket.bind(socket, to: address, isFreeBound: &isFreeBound) == 0 else {
-            let failure = ListeningSocket.Failure(address: text, call: "bind", errno: errno)
+            let failure = ListeningSocket.Failure(address: text, systemCall: "bind", errno: errno)
             close(socket)
             throw failure
         }

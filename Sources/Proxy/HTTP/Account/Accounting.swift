@@ -66,7 +66,7 @@ enum Accounting {
             user: self.user(of: exchange),
             reason: reason,
             errorDetail: extras?.errorDetail,
-            failedAttempts: extras?.failedAttempts ?? "",
+            failedAttempts: extras?.failedAttemptsLogValue ?? "",
             trace: trace,
             pool: exchange.pool,
             backend: exchange.backend?.shared,
@@ -99,7 +99,7 @@ enum Accounting {
             return
         }
         // After a reload, count in the replacement pool, since only that one is reported.
-        let pool = own.latestVersion
+        let pool = own.successorOrSelf
         if let reason { pool.metrics.errorsByReason.add(Int(reason.rawValue)) }
         if let errorDetail { pool.metrics.invalidResponses[errorDetail.rule, default: 0] &+= 1 }
         if exchange.stateMachine.isTunnel {

@@ -70,7 +70,7 @@ enum Admission {
                 case .rejected(let reason): verdict.rejection = RequestRejection(reason)
                 }
             case .ban(let rule):
-                guard !isLocalCommand, let suspect = rule.candidate(in: request) else { continue }
+                guard !isLocalCommand, let suspect = rule.banCandidate(in: request) else { continue }
                 if suspect.isBanned {
                     verdict.rejection = RequestRejection(.banned)
                 } else {
@@ -151,7 +151,7 @@ extension Exchange {
     /// Lets the listener's `ban` rules count, by client address, a request rejected before they saw its head.
     func trackBansByAddress() {
         for case .ban(let rule) in self.connection.listener.settings.requestLimits?.limits ?? [] {
-            if let suspect = rule.candidate(at: self.connection.client.address) {
+            if let suspect = rule.banCandidate(at: self.connection.client.address) {
                 self.ensureExtras().banCandidates.append(suspect)
             }
         }

@@ -19,7 +19,7 @@ final class FileBody: @unchecked Sendable {
     /// The unsent file range.
     private var remainingRange: Range<Int>
     /// The offset up to which the file has been read into the page cache.
-    private var prefetchedEnd = 0
+    private var prefetchedEndOffset = 0
     private(set) var awaitsDisk = false
     /// The exchange that is sending this file, or nil until the response starts.
     private var exchange: Exchange?
@@ -31,7 +31,7 @@ final class FileBody: @unchecked Sendable {
 
     /// Sends the response head and starts the body.
     func begin(_ response: RouteResponse, for exchange: Exchange, now: UInt64) {
-        exchange.skipWholeBody()
+        exchange.discardBodyIfComplete()
         exchange.connection.listener.metrics.countDirectResponse(status: response.status)
         if exchange.method == .head { self.remainingRange = 0..<0 }
         exchange.ensureExtras().fileBody = self
@@ -54,14 +54,14 @@ final class FileBody: @unchecked Sendable {
         let compressed = exchange.extras?.compressedBody
         for _ in 0..<Self.maxChunksPerIteration {
             // The file may have been read to its end while some of it is still to be compressed or sent.
-            guard compressed?.isBusy != true else { return }
+            guard compressed?.hasPendingWork != true else { return }
             guard !self.remainingRange.isEmpty else { return exchange.finish(nil, now: now) }
             guard exchange.connection.isWritable else { return }
             let length = compressed == nil ? Self.maxChunkSize : Self.maxCompressedChunkSize
             let chunk =
                 self.remainingRange
                 .lowerBound..<min(self.remainingRange.upperBound, self.remainingRange.lowerBound + length)
-            guard chunk.upperBound <= self.prefetchedEnd || self.file.isInPageCache(upTo: chunk.upperBound) else {
+            guard chunk.upperBound <= self.prefetchedEndOffset || self.file.isInPageCache(upTo: chunk.upperBound) else {
                 return self.prefetch(for: chunk, exchange)
             }
             if let compressed {
@@ -77,7 +77,7 @@ final class FileBody: @unchecked Sendable {
             case .failed: return exchange.abort(.responseIncomplete, now: now)
             }
         }
-        exchange.worker.eventLoop.execute { self.resumeIfCurrent() }
+        exchange.worker.eventLoop.execute { self.resumeUnlessExchangeReused() }
     }
 
     /// Compresses a chunk.
@@ -95,7 +95,7 @@ final class FileBody: @unchecked Sendable {
         var output = ByteBuffer()
         compressed.compress(into: &output)
         if output.readableBytes > 0 { exchange.write(output) }
-        return !compressed.isBusy
+        return !compressed.hasPendingWork
     }
 
     private func prefetch(for chunk: Range<Int>, _ exchange: Exchange) {
@@ -106,13 +106,13 @@ final class FileBody: @unchecked Sendable {
             file.prefetch(from: chunk.lowerBound, count: chunk.count)
         } then: {
             self.awaitsDisk = false
-            self.prefetchedEnd = chunk.upperBound
-            self.resumeIfCurrent()
+            self.prefetchedEndOffset = chunk.upperBound
+            self.resumeUnlessExchangeReused()
         }
     }
 
     /// Resumes in a later event loop iteration, unless the exchange has been reused by then.
-    private func resumeIfCurrent() {
+    private func resumeUnlessExchangeReused() {
         guard let exchange = self.exchange, exchange.extras?.fileBody === self else { return }
         self.sendMore(exchange, now: exchange.worker.now)
     }

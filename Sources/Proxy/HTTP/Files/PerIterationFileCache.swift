@@ -12,18 +12,18 @@ final class PerIterationFileCache: SocketSource {
         let codings: [UInt8]
     }
 
-    private static let maxCount = 64
+    private static let maxCachedFiles = 64
     private var responses: [Key: FileResponse] = [:]
 
     /// Looks up a file without blocking on the disk.
     func response(_ query: StaticFileLookup, of directory: StaticFileServer, on worker: Worker) throws(StaticFileError)
         -> FileResponse
     {
-        guard query.isPlainGet else { return try directory.response(query, mayBlock: false) }
+        guard query.isUnconditionalFullGet else { return try directory.response(query, mayBlock: false) }
         let key = Key(directory: ObjectIdentifier(directory), path: query.path, codings: query.acceptEncoding)
         if let known = self.responses[key] { return known }
         let response = try directory.response(query, mayBlock: false)
-        if case .buffered = response, self.responses.count < Self.maxCount {
+        if case .buffered = response, self.responses.count < Self.maxCachedFiles {
             self.responses[key] = response
             if self.responses.count == 1 { worker.notifyAtIterationEnd(self) }
         }

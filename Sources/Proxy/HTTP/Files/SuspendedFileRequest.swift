@@ -72,7 +72,7 @@ extension FileBody {
 
 extension Exchange {
     /// Whether the response is waiting for disk I/O.
-    var awaitsDisk: Bool {
+    var isWaitingForDiskIO: Bool {
         guard let extras = self.extras else { return false }
         if case .file = extras.suspension { return true }
         return extras.fileBody?.awaitsDisk == true
@@ -90,7 +90,7 @@ extension Exchange {
     {
         guard let directory = route.files else { return nil }
         guard self.method == .get || self.method == .head else {
-            return route.hasOnlyFiles ? .response(.error(405, header: "Allow: GET, HEAD\r\n")) : nil
+            return route.servesOnlyStaticFiles ? .response(.error(405, header: "Allow: GET, HEAD\r\n")) : nil
         }
         let view = self.requestView(raw)
         let changes = self.extras?.renderedTemplates?.requestChanges ?? route.settings.requestChanges

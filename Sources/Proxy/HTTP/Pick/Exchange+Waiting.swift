@@ -21,7 +21,7 @@ extension Exchange: PoolWaiter {
     func retryPick() -> Bool {
         guard let pool = self.pool, self.isWaiting else { return true }
         let now = self.worker.now
-        guard !self.awaitsRecovery else {
+        guard !self.isWaitingForBackendRecovery else {
             self.leaveQueue()
             self.triedBackends = TriedBackends()
             self.pickBackend(from: pool, now: now)
@@ -36,7 +36,7 @@ extension Exchange: PoolWaiter {
             return false
         case .none:
             pool.dequeue(self)
-            self.handleNoBackend(in: pool, because: self.extras?.priorFailure ?? .noBackend, now: now)
+            self.handleNoBackend(in: pool, because: self.extras?.failureBeforeQueueing ?? .noBackend, now: now)
             return true
         }
     }
@@ -50,14 +50,14 @@ extension Exchange: PoolWaiter {
             return
         }
         self.changePool(to: successor)
-        self.stateMachine.detached()
+        self.stateMachine.upstreamDetached()
         self.pickBackend(from: successor, now: now)
     }
 
     /// Moves an exchange with no active attempt to the pool that replaced its pool in a reload.
     func changePool(to successor: LoopPool) {
         self.pool = successor
-        if successor.backendList.sticky == nil {
+        if successor.backendList.stickyTable == nil {
             self.stickySession = nil
         } else {
             self.stickySession?.move(to: successor)
@@ -83,8 +83,8 @@ extension Exchange: PoolWaiter {
     }
 
     /// Leases a sticky session's backend without queueing, if that backend accepts only existing sessions.
-    func acquireReserved(from pool: LoopPool, now: UInt64) -> Lease? {
-        self.stickySession?.acquireReserved(from: pool, tried: self.triedBackends, now: now)
+    func acquireStickyOnlyBackend(from pool: LoopPool, now: UInt64) -> Lease? {
+        self.stickySession?.acquireStickyOnlyBackend(from: pool, tried: self.triedBackends, now: now)
     }
 
     /// Queues the request, or rejects it if the queue is full.
@@ -100,36 +100,36 @@ extension Exchange: PoolWaiter {
             return
         }
         self.extras?.recoveryWait = nil
-        if reason != .noBackend { self.ensureExtras().priorFailure = reason }
-        self.stateMachine.queued()
+        if reason != .noBackend { self.ensureExtras().failureBeforeQueueing = reason }
+        self.stateMachine.requestQueued()
         self.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
         if pool.isRetired {
             self.move(to: pool.successor)
             return
         }
         // A slot may have become free between the pick and entering the queue, and nothing else would wake this request.
-        pool.dispatchQueued()
+        pool.dispatchQueuedRequests()
     }
 }
 
 /// Waiting for recovery when all backends are down or refuse connections.
 extension Exchange {
     /// The deadline for a backend to recover, and the error to report if none does.
-    struct RecoveryWait {
+    struct BackendRecoveryWait {
         /// The deadline in monotonic nanoseconds.
         let deadline: UInt64
         let reason: LocalResponseReason
     }
 
     /// Whether the request waits for a backend to recover rather than for free capacity.
-    var awaitsRecovery: Bool { self.isWaiting && self.extras?.recoveryWait != nil }
+    var isWaitingForBackendRecovery: Bool { self.isWaiting && self.extras?.recoveryWait != nil }
 
     /// Waits for a backend to recover if that is possible; otherwise sends an error response.
     func handleNoBackend(in pool: LoopPool, because latest: LocalResponseReason, now: UInt64) {
         let awaited = self.extras?.recoveryWait
         // The last connect error is more informative than "no backend".
         let reason = latest == .noBackend ? awaited?.reason ?? latest : latest
-        guard pool.currentSnapshot.mayRecover || latest != .noBackend,
+        guard pool.currentSnapshot.hasRecoverableBackend || latest != .noBackend,
             let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
             self.stateMachine.mayAwaitRecovery, !self.connection.input.isClosed,
             pool.awaitRecovery(self, hasWaited: awaited != nil, now: now)
@@ -137,7 +137,7 @@ extension Exchange {
             self.respond(reason, now: now)
             return
         }
-        self.ensureExtras().recoveryWait = RecoveryWait(deadline: until, reason: reason)
+        self.ensureExtras().recoveryWait = BackendRecoveryWait(deadline: until, reason: reason)
         self.stateMachine.recoveryWaitBegan()
         self.connection.setDeadline(.exchange, now: now, after: until - now)
         if pool.isRetired { self.move(to: pool.successor) }
@@ -145,7 +145,8 @@ extension Exchange {
 
     /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
     private func recoveryDeadline(in pool: LoopPool, after reason: LocalResponseReason, now: UInt64) -> UInt64? {
-        let end = now &+ (RetryHandler.policy(for: self, pool)?.backendWait ?? RetryPolicy.defaultWait)
+        let end =
+            now &+ (RetryHandler.policy(for: self, pool)?.backendWaitTimeout ?? RetryPolicy.defaultBackendWaitTimeout)
         switch reason {
         case .noBackend, .connectionRefused, .backendUnreachable: return end
         // Subtract the time already spent connecting.
@@ -156,10 +157,10 @@ extension Exchange {
 
     /// The error to report if the request times out while queued for a backend.
     var waitTimeoutReason: LocalResponseReason {
-        self.awaitsRecovery ? self.extras?.recoveryWait?.reason ?? .noBackend : .queueTimeout
+        self.isWaitingForBackendRecovery ? self.extras?.recoveryWait?.reason ?? .noBackend : .queueTimeout
     }
 
     func leaveQueue() {
-        if self.awaitsRecovery { self.pool?.recoveryQueue?.remove(self) } else { self.pool?.dequeue(self) }
+        if self.isWaitingForBackendRecovery { self.pool?.recoveryQueue?.remove(self) } else { self.pool?.dequeue(self) }
     }
 }

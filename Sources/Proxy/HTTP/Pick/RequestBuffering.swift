@@ -52,7 +52,7 @@ enum RequestBuffering {
             exchange.respond(.bodyTooLarge, now: now)
             return false
         }
-        guard result == .complete || extras.bufferedBodyBytes > self.maxSize || !worker.canBufferOptionally else {
+        guard result == .complete || extras.bufferedBodyBytes > self.maxSize || !worker.canBufferStreamableBodies else {
             extras.suspension = .body(body)
             guard SlowClientGuard.checkUploadRate(exchange, body.payloadBytes, now: now) else {
                 exchange.respond(.bodyTimeout, now: now)
@@ -71,7 +71,7 @@ enum RequestBuffering {
     static func convertToContentLength(of exchange: Exchange) {
         guard let extras = exchange.extras, extras.bufferedBodyBytes > 0,
             exchange.stateMachine.request == .receivingBody,
-            exchange.requestBody.announcedLength == nil, var rest = exchange.connection.input.bytes
+            exchange.requestBody.remainingContentLength == nil, var rest = exchange.connection.input.bytes
         else { return }
         var (body, payload) = (exchange.requestBody, ByteBuffer())
         let whole = rest

@@ -22,18 +22,18 @@ final class SessionAffinity {
 
     /// Looks for the session in the request whose head was just parsed.
     init(of request: RequestView, in table: StickyTable, of pool: LoopPool) {
-        var cookies = table.read(request.parser, request.bytes, now: WallClock.seconds)
-        var index = cookies.backend
-        if !cookies.entryBackends.isEmpty {
-            let usable = cookies.entryBackends.filter { pool.currentSnapshot.isUsable[$0] }
-            let key = cookies.fallbackKey ?? pool.worker.random.next()
-            index = table.chooseBackend(of: usable.isEmpty ? cookies.entryBackends : usable, key: key)
+        var cookies = table.readSession(request.parser, request.bytes, now: WallClock.seconds)
+        var index = cookies.backendIndex
+        if !cookies.expandedBackendIndices.isEmpty {
+            let usable = cookies.expandedBackendIndices.filter { pool.currentSnapshot.isUsable[$0] }
+            let key = cookies.fallbackHashKey ?? pool.worker.random.next()
+            index = table.chooseBackend(of: usable.isEmpty ? cookies.expandedBackendIndices : usable, key: key)
             cookies.needsRenewal = true
         }
         self.cookies = cookies
         self.stickyBackend = index.map { pool.backends[$0] }
-        if let index, !pool.currentSnapshot.table.takesNewWork(index) {
-            let key = table.isProxyCookie ? cookies.key(of: request.client) : cookies.fallbackKey
+        if let index, !pool.currentSnapshot.table.acceptsNewRequests(index) {
+            let key = table.isProxyCookie ? cookies.sessionHash(of: request.client) : cookies.fallbackHashKey
             let stickyBackend = pool.backends[index]
             if stickyBackend.recentStickySessions == nil { stickyBackend.recentStickySessions = RecentSessions() }
             stickyBackend.recentStickySessions?.insert(key ?? 0, now: WallClock.seconds)
@@ -48,11 +48,11 @@ final class SessionAffinity {
         pool: LoopPool,
         _ body: (RequestRewrite) -> Void
     ) {
-        guard let table = pool.backendList.sticky else {
+        guard let table = pool.backendList.stickyTable else {
             body(rewrite)
             return
         }
-        table.name.withUnsafeBytes { name in
+        table.cookieName.withUnsafeBytes { name in
             var rewrite = rewrite
             rewrite.cookieEdit = table.isProxyCookie ? .remove(name) : .untag(name)
             body(rewrite)
@@ -73,7 +73,7 @@ final class SessionAffinity {
             case .none: self.cookies.result = pool.stickyMissReason(stickyBackend, tried: tried)
             }
         }
-        if let substitute = self.cookies.fallbackKey {
+        if let substitute = self.cookies.fallbackHashKey {
             return pool.acquire(substituteKey: substitute, tried: tried, now: now)
         }
         return pool.acquire(key: key, tried: tried, now: now)
@@ -82,9 +82,9 @@ final class SessionAffinity {
     /// Leases the session's backend if it accepts only existing sessions.
     ///
     /// Queued requests cannot use such a backend, so this one may bypass the queue.
-    func acquireReserved(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
+    func acquireStickyOnlyBackend(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
         guard let stickyBackend = self.stickyBackend, let index = stickyBackend.index,
-            !pool.currentSnapshot.table.takesNewWork(index),
+            !pool.currentSnapshot.table.acceptsNewRequests(index),
             case .backend(let lease) = pool.acquire(session: stickyBackend, tried: tried, now: now)
         else { return nil }
         self.cookies.result = .kept
@@ -103,11 +103,13 @@ final class SessionAffinity {
     /// Adds the sticky cookie to the response head at `start`, unless the client already has it.
     func addCookie(at backend: LoopBackend?, to output: inout ByteBuffer, from start: Int, pool: LoopPool) {
         // Do not issue a sticky cookie for a backend that was removed from the pool.
-        guard let table = pool.backendList.sticky, let index = backend?.index else { return }
+        guard let table = pool.backendList.stickyTable, let index = backend?.index else { return }
         let isStickyBackend = self.stickyBackend === backend
         pool.metrics.countSession(isStickyBackend ? .kept : self.cookies.result)
         if table.isProxyCookie {
-            guard !self.cookies.isKnownElsewhere, !isStickyBackend || self.cookies.needsRenewal else { return }
+            guard !self.cookies.isBackendKnownToOtherNodes, !isStickyBackend || self.cookies.needsRenewal else {
+                return
+            }
             let lines = table.responseHeaders(
                 backend: index,
                 now: WallClock.seconds,
@@ -122,7 +124,9 @@ final class SessionAffinity {
             let tag = table.sessionTag(backend: index)
             let length = output.writerIndex - start
             guard let head = output.getSlice(at: start, length: length) else { return }
-            let tagged = head.withUnsafeReadableBytes { StickyCookieTag.tagging(tag, name: table.name, in: $0) }
+            let tagged = head.withUnsafeReadableBytes {
+                StickyCookieTag.taggingSetCookieHeaders(tag, name: table.cookieName, in: $0)
+            }
             guard let tagged else { return }
             output.moveWriterIndex(to: start)
             output.writeBytes(tagged)

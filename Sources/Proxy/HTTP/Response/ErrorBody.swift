@@ -7,7 +7,7 @@ struct ErrorBody {
     let contentType: String
     let body: [UInt8]
     /// Whether the body depends on the `Accept` header.
-    private var isNegotiated = true
+    private var variesByAccept = true
 
     init(contentType: String, body: [UInt8]) {
         self.contentType = contentType
@@ -17,13 +17,13 @@ struct ErrorBody {
     /// Creates the default one-line plain text body.
     init(_ status: Int, _ phrase: StaticString) {
         self.init(contentType: "text/plain", body: Array("\(status) \(phrase)\n".utf8))
-        self.isNegotiated = false
+        self.variesByAccept = false
     }
 
     /// Writes `Content-Type`, and `Vary` if the body was negotiated.
     func writeContentType(to head: inout ByteBuffer) {
         head.writeString("Content-Type: \(self.contentType)\r\n")
-        if self.isNegotiated { head.writeStaticString("Vary: Accept\r\n") }
+        if self.variesByAccept { head.writeStaticString("Vary: Accept\r\n") }
     }
 
     /// Renders the error page for a client, or returns nil if the default plain text line applies.

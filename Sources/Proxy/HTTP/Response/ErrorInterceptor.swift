@@ -42,7 +42,7 @@ extension Exchange {
         // A connection with a partly sent request cannot be reused.
         if self.stateMachine.request == .complete, let attempt = self.attempt.take() {
             attempt.discardResponse(head, rest: rest, now: now)
-            self.stateMachine.detached()
+            self.stateMachine.upstreamDetached()
         }
         self.releaseBackends()
         self.write(LocalResponse(replacing: head.status, lines: lines, for: self))

@@ -76,7 +76,7 @@ struct LocalResponse {
     /// Applies the route's header changes and response rules.
     private init(_ status: Int, _ response: ByteBuffer, for exchange: Exchange, connection: DownstreamConnectionHeader)
     {
-        let response = AlternativeService.adding(port: exchange.altSvcPort, to: response)
+        let response = AltSvcHeader.adding(port: exchange.altSvcPort, to: response)
         let (changes, rules) = (ResponseHeadWriter.headerEdits(for: exchange), exchange.responseRules)
         guard changes != nil || rules?.responseRules != nil else {
             self.status = status
@@ -125,7 +125,7 @@ extension Exchange {
         guard !Tunnel.isExtendedConnect(by: self) || configured.status >= 300 else {
             return self.respond(.notImplemented, now: now)
         }
-        self.skipWholeBody()
+        self.discardBodyIfComplete()
         self.connection.listener.metrics.countDirectResponse(status: configured.status)
         self.write(LocalResponse(configured, for: self))
         self.finish(nil, now: now)

@@ -20,7 +20,7 @@ enum LocationRewriter {
         let parser = exchange.parser
         // Fast path: most responses have none of these headers.
         guard parser.response.status >= 200,
-            ResponseURLRewrite.headers.contains(where: { parser.hasHeader(named: $0, in: raw) })
+            ResponseURLRewrite.rewrittenHeaderNames.contains(where: { parser.hasHeader(named: $0, in: raw) })
         else { return nil }
         var context = ResponseURLRewrite.RequestContext()
         context.changes = exchange.extras?.renderedTemplates?.requestChanges ?? exchange.route?.requestChanges

@@ -25,7 +25,7 @@ enum ResponseHeadWriter {
         let start = output.writerIndex
         self.writeHead(exchange, raw, framing, connection, to: &output)
         if !exchange.parser.hasDate { self.addDate(of: exchange, to: &output) }
-        if exchange.altSvcPort != 0 { AlternativeService.add(port: exchange.altSvcPort, to: &output) }
+        if exchange.altSvcPort != 0 { AltSvcHeader.add(port: exchange.altSvcPort, to: &output) }
         exchange.stickySession?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
         if let rules { CompressionFilter.begin(exchange, rules, &output, from: start) }
     }

@@ -61,9 +61,9 @@ enum ResponseReader {
             return .invalid(failure)
         }
         if exchange.stateMachine.response == .receivingBody, exchange.responseBody.isComplete,
-            exchange.extras?.compressedBody?.isBusy != true
+            exchange.extras?.compressedBody?.hasPendingWork != true
         {
-            exchange.writeLast(output)
+            exchange.writeFinalResponseBytes(output)
             return .complete
         }
         if output.readableBytes > 0 { exchange.write(output) }
@@ -186,7 +186,7 @@ enum ResponseReader {
             draining: exchange.connection.isDraining
         )
         switch action {
-        case .invalid: return .invalid(head.status == 101 ? .unrequestedUpgrade : .tooManyInterims)
+        case .invalid: return .invalid(head.status == 101 ? .unrequestedUpgrade : .tooManyInterimResponses)
         case .dropInterim: break
         case .forwardInterim:
             ResponseHeadWriter.writeInterim(exchange, raw, to: &output)
@@ -203,7 +203,9 @@ enum ResponseReader {
             }
             exchange.releaseReplayBuffers()
         case .upgrade:
-            guard let name = Tunnel.agreedProtocol(of: exchange, raw) else { return .invalid(.unrequestedUpgrade) }
+            guard let name = Tunnel.acceptedUpgradeProtocol(of: exchange, raw) else {
+                return .invalid(.unrequestedUpgrade)
+            }
             exchange.openTunnel(by: pool, now: now)
             ResponseHeadWriter.writeUpgrade(exchange, raw, to: name, pool: pool, into: &output)
         }
@@ -221,13 +223,13 @@ enum ResponseReader {
         exchange.record.status = head.status
         exchange.record.responseStartedAt = now
         exchange.responseBody = BodyReader(head.framing)
-        if head.framing == .chunked { self.expectTrailers(of: exchange, raw) }
+        if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, raw) }
         if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
         if let extras = exchange.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
     }
 
     /// Decides which trailers of a chunked response are forwarded.
-    private static func expectTrailers(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
+    private static func configureTrailerForwarding(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         var rules = TrailerRules()
         rules.limits = self.limits
         rules.staySeparateFromHeaders = exchange.connection.stream != nil
@@ -249,12 +251,13 @@ enum ResponseReader {
     ) -> InvalidResponseError? {
         let compressed = exchange.extras?.compressedBody
         guard exchange.stateMachine.response != .pending, !exchange.responseBody.isComplete,
-            compressed != nil || !exchange.responseBody.copyRest(&bytes, into: &output, max: self.maxCoalescedChunkSize)
+            compressed != nil
+                || !exchange.responseBody.copyRemainingBody(&bytes, into: &output, max: self.maxCoalescedChunkSize)
         else { return nil }
         var isHeadSent = isHeadSent
         let isPlain = exchange.isHTTP10 || exchange.stateMachine.isTunnel || compressed != nil
         let encoding: BodyReader.Encoding =
-            isPlain ? .plain : exchange.responseBody.endsByClosing ? .chunked : .asReceived
+            isPlain ? .plain : exchange.responseBody.isCloseDelimited ? .chunked : .asReceived
         let hopNames = exchange.extras?.droppedResponseTrailers ?? HeaderNameSet()
         let result = exchange.responseBody.read(&bytes, as: encoding, hopNames: hopNames) { chunk in
             if let compressed {
@@ -285,7 +288,7 @@ enum ResponseReader {
 
 extension InvalidResponseError {
     fileprivate static let unrequestedUpgrade = Self("upgrade to a protocol that was not requested")
-    fileprivate static let tooManyInterims = Self(
+    fileprivate static let tooManyInterimResponses = Self(
         "more than \(ExchangeStateMachine.maxInterimResponses) interim responses"
     )
 }

@@ -21,13 +21,13 @@ enum Tunnel {
     }
 
     /// Whether the backend request includes an upgrade.
-    static func isRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgradeProtocol != nil }
+    static func isUpgradeRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgradeProtocol != nil }
 
     /// Whether an upgrade to an HTTP/2 backend fell back to HTTP/1.1.
     ///
     /// If that fails too, the protocol is unsupported.
     static func isHTTP1Fallback(_ exchange: Exchange, pool: LoopPool) -> Bool {
-        pool.http2Pool != nil && exchange.backend?.lacksExtendedConnect == true && self.isRequested(by: exchange)
+        pool.http2Pool != nil && exchange.backend?.lacksExtendedConnect == true && self.isUpgradeRequested(by: exchange)
             && exchange.stateMachine.response == .pending
     }
 
@@ -41,7 +41,7 @@ enum Tunnel {
     }
 
     /// Returns the protocol accepted by the just-parsed response, or nil if it is not the requested one.
-    static func agreedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
+    static func acceptedUpgradeProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let parser = exchange.parser
         guard let name = exchange.extras?.upgradeProtocol, name.withUnsafeBytes({ parser.upgrades(to: $0, in: raw) }),
             exchange.connection.stream?.isUpgradeAccepted(by: parser, in: raw) != false

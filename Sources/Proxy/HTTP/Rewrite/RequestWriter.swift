@@ -100,16 +100,16 @@ enum RequestWriter {
                     if let host = ForwardedClientResolver.host(exchange.parser, in: raw, trusted: trusted) {
                         rewrite.forwardedHost = host
                     }
-                    self.addConnectionValues(of: connection, exchange.parser, &rewrite, body)
+                    self.addClientCertificateAndHost(of: connection, exchange.parser, &rewrite, body)
                 }
             } else {
-                self.addConnectionValues(of: connection, exchange.parser, &rewrite, body)
+                self.addClientCertificateAndHost(of: connection, exchange.parser, &rewrite, body)
             }
         }
     }
 
     /// Adds the client certificate, and a fallback host if the request has none.
-    private static func addConnectionValues(
+    private static func addClientCertificateAndHost(
         of connection: ClientConnection,
         _ parser: HeadParser,
         _ rewrite: inout RequestRewrite,
@@ -143,19 +143,20 @@ extension Exchange {
             if identity.names.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
         }
         let changes = self.extras?.renderedTemplates?.requestChanges ?? self.route?.requestChanges
-        let all = identity.lines.all
+        let all = identity.lines.headers
         if changes == nil, sent.isEmpty { return all.isEmpty ? nil : identity.lines.requestChanges }
         // Headers set by the route take precedence; their templates may use the identity.
-        let lines = changes.map { changes in all.filter { !changes.replaces($0.name) } } ?? all
+        let lines = changes.map { changes in all.filter { !changes.replacesHeader($0.name) } } ?? all
         guard !sent.isEmpty || !lines.isEmpty else { return nil }
         let isAsPrepared = sent.isEmpty && lines.count == all.count
         let headers =
-            isAsPrepared ? identity.lines.changes : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
+            isAsPrepared
+            ? identity.lines.headerEdits : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
         return RequestChanges(changes, followedBy: headers)
     }
 
     /// Decides which trailers of a chunked request are forwarded.
-    func expectTrailers(_ raw: UnsafeRawBufferPointer, for pool: LoopPool) {
+    func configureTrailerForwarding(_ raw: UnsafeRawBufferPointer, for pool: LoopPool) {
         var rules = TrailerRules()
         rules.limits = self.connection.listener.settings.headLimits
         rules.staySeparateFromHeaders = pool.settings.isHTTP2

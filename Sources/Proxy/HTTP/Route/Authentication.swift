@@ -71,7 +71,7 @@ enum Authentication {
     static func verify(about suspended: SuspendedAuthRequest, now: UInt64) {
         let exchange = suspended.exchange
         // No deadline is needed: the check has its own timeout and always calls back.
-        exchange.worker.timers.clear(exchange.connection)
+        exchange.worker.timers.clearDeadline(exchange.connection)
         let eventLoop = exchange.worker.eventLoop
         switch suspended.lookup {
         case .known(let verdict): self.resume(suspended, verdict)
@@ -95,7 +95,7 @@ enum Authentication {
             }
         case .needsVerification(nil):
             guard case .forwardAuth(let service)? = suspended.route?.access.authMethod else { return }
-            let subrequest = suspended.withView { service.subrequest(about: $0) }
+            let subrequest = suspended.withRequestView { service.subrequest(about: $0) }
             let client = exchange.connection
             SubrequestConnection.send(subrequest, for: client, by: service.subrequestListener(client.listener)) {
                 bytes in
@@ -105,7 +105,7 @@ enum Authentication {
                     self.resume(suspended, .unavailable("no response from auth service"))
                     return
                 }
-                self.resume(suspended, suspended.withView { service.verdict(response, about: $0) })
+                self.resume(suspended, suspended.withRequestView { service.verdict(response, about: $0) })
             }
         }
     }

@@ -14,7 +14,7 @@ enum BodyRouting {
             head: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: raw[..<parser.headLength])),
             headLimits: listener.settings.headLimits,
             framing: parser.request.framing,
-            maxPayloadBytes: listener.settings.router.bodyLimit,
+            maxPayloadBytes: listener.settings.router.maxInspectedBodySize,
             routingCost: exchange.worker.matchBudget.usedNanoseconds
         )
         inspector.deferredLimits = search.deferredLimits
@@ -40,7 +40,7 @@ enum BodyRouting {
         extras.suspension = .route(inspector)
         switch progress {
         case .needsMore:
-            if !worker.canBuffer { exchange.respond(.resourcesExhausted, now: worker.now) }
+            if !worker.canBufferRequestData { exchange.respond(.resourcesExhausted, now: worker.now) }
             return false
         case .failed:
             exchange.respond(.malformedBody, now: worker.now)
@@ -81,7 +81,7 @@ enum BodyRouting {
             exchange.respond(.internalError, now: now)
             return
         }
-        if exchange.pool == nil, exchange.route == nil { exchange.skipWholeBody() }
+        if exchange.pool == nil, exchange.route == nil { exchange.discardBodyIfComplete() }
         exchange.start(destination, now: now)
     }
 }

@@ -68,14 +68,14 @@ extension Exchange {
         switch route.target {
         case .pool(let pool): index = pool
         case .split(let split):
-            let (number, hasCookie) = self.splitNumber(split, raw)
+            let (number, hasCookie) = self.trafficSplitValue(split, raw)
             let share = split.target(for: number)
             guard let pool = share?.pool else { return .response(.error(share?.status ?? 503)) }
             index = pool
             forwarding.hasSplitCookie = hasCookie
         case .dynamicPool(let pool):
             // This fails only if the pool name depends on the authenticated identity.
-            guard let pool = pool.index(for: self.requestView(raw)) else {
+            guard let pool = pool.poolIndex(for: self.requestView(raw)) else {
                 return .rejection(RequestRejection(.noRoute))
             }
             index = pool
@@ -90,22 +90,24 @@ extension Exchange {
 
     /// Returns the uniformly distributed value that selects a pool in a traffic split: random, or a hash of the split
     /// key.
-    private func splitNumber(
+    private func trafficSplitValue(
         _ split: WeightedSplit,
         _ raw: UnsafeRawBufferPointer
     ) -> (number: UInt64, hasCookie: Bool) {
-        if case .none = split.key { return (self.worker.random.next(), false) }
+        if case .none = split.hashKeySource { return (self.worker.random.next(), false) }
         let request = self.requestView(raw)
         let cookie = SplitCookie.value(in: request)
-        if let number = cookie.flatMap(SplitCookie.number) { return (number, true) }
-        if let key = split.key.keyIfPresent(request) { return (WeightedSplit.mix(key), cookie != nil) }
-        let number = WeightedSplit.mix(HashKeySource.clientKey(request.client.address))
+        if let number = cookie.flatMap(SplitCookie.parseSplitValue) { return (number, true) }
+        if let key = split.hashKeySource.keyIfPresent(request) {
+            return (WeightedSplit.remixHashKey(key), cookie != nil)
+        }
+        let number = WeightedSplit.remixHashKey(HashKeySource.clientKey(request.client.address))
         self.modifyResponseHeaders(adding: SplitCookie.headers(number, for: request))
         return (number, cookie != nil)
     }
 
     /// Rejects a request with 400 if its path is ambiguous or routing exceeds its budget.
-    func rejectAmbiguous(_ request: RequestView) -> RequestDestination {
+    func rejectAmbiguousRoute(_ request: RequestView) -> RequestDestination {
         let hasClearPath = RequestPath.isUnambiguous(request.path)
         let cause = hasClearPath ? "route matching exceeded its budget" : "ambiguous request path"
         self.ensureExtras().errorDetail = InvalidResponseError(cause)

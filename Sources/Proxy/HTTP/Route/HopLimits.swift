@@ -53,7 +53,8 @@ extension RouteResponse {
         for index in 0..<parser.headerCount {
             let field = parser.header(index)
             let name = String(lowercase: field.name.slice(of: raw))
-            let isSecret = field.known == .cookie || name.hasSuffix("authorization") || name.hasPrefix("x-forwarded-")
+            let isSecret =
+                field.knownHeader == .cookie || name.hasSuffix("authorization") || name.hasPrefix("x-forwarded-")
             if !isSecret { body += field.line.slice(of: raw) }
         }
         body += "\r\n".utf8

@@ -17,7 +17,7 @@ struct RoutingBodyInspector {
     }
 
     /// The wire bytes allowed beyond twice the payload limit, since chunks may be tiny and have extensions.
-    private static let framingAllowance = 16_384
+    private static let maxFramingOverhead = 16_384
 
     /// The original request head.
     let head: ByteBuffer
@@ -64,7 +64,7 @@ struct RoutingBodyInspector {
         case .complete: return payload.readableBytes > self.maxPayloadBytes ? .tooLong : .complete
         case .needsMore:
             let isOnWireTooLong =
-                self.scannedBytes + rest.readableBytes > 2 * self.maxPayloadBytes + Self.framingAllowance
+                self.scannedBytes + rest.readableBytes > 2 * self.maxPayloadBytes + Self.maxFramingOverhead
             return payload.readableBytes > self.maxPayloadBytes || isOnWireTooLong ? .tooLong : .needsMore
         }
     }

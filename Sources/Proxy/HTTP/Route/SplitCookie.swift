@@ -16,7 +16,7 @@ enum SplitCookie {
     }
 
     /// Parses the cookie's value, or returns nil if it is invalid.
-    static func number(_ value: UnsafeRawBufferPointer) -> UInt64? {
+    static func parseSplitValue(_ value: UnsafeRawBufferPointer) -> UInt64? {
         value.count == 16 ? UInt64(String(decoding: value, as: UTF8.self), radix: 16) : nil
     }
 

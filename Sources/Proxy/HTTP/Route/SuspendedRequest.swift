@@ -25,7 +25,7 @@ class SuspendedRequest: @unchecked Sendable {
     final var bufferedBytes: Int { self.head.readableBytes }
 
     /// Calls a closure with the request, whose head is parsed again.
-    final func withView<Result>(_ body: (RequestView) -> Result) -> Result {
+    final func withRequestView<Result>(_ body: (RequestView) -> Result) -> Result {
         self.head.withUnsafeReadableBytes { raw in
             // Parsing cannot fail: the head was already parsed with the same limits.
             _ = self.exchange.parser.parseRequest(raw, limits: self.headLimits)
@@ -42,7 +42,7 @@ class SuspendedRequest: @unchecked Sendable {
         exchange.worker.bufferedBytes -= self.bufferedBytes
         // Reset the worker's shared matching budget, which other requests have used in the meantime.
         exchange.worker.matchBudget.reset()
-        let destination = self.withView { decide(exchange, $0.bytes) }
+        let destination = self.withRequestView { decide(exchange, $0.bytes) }
         exchange.start(destination, now: now)
         // Forward the body bytes that arrived while the request was suspended.
         if connection.exchange === exchange, exchange.stateMachine.request == .receivingBody {
@@ -65,7 +65,7 @@ extension Exchange {
 
     /// Suspends the request, or rejects it if buffer memory is exhausted.
     func suspend(_ suspension: Suspension) -> RequestDestination {
-        guard self.worker.canBuffer else { return .rejection(RequestRejection(.resourcesExhausted)) }
+        guard self.worker.canBufferRequestData else { return .rejection(RequestRejection(.resourcesExhausted)) }
         self.worker.bufferedBytes += suspension.bufferedBytes
         self.ensureExtras().suspension = suspension
         return .suspended

@@ -74,12 +74,12 @@ enum Failover {
     {
         // Unwritten request bytes mean that the backend did not close cleanly.
         let isBroken = error != nil || (exchange.stateMachine.request == .receivingBody && !upstream.isWritable)
-        let isWhole = exchange.responseBody.isComplete || (exchange.responseBody.endsByClosing && !isBroken)
+        let isWhole = exchange.responseBody.isComplete || (exchange.responseBody.isCloseDelimited && !isBroken)
         if isWhole, let compressed = exchange.extras?.compressedBody {
             compressed.backendEnded()
             return .wait
         }
-        guard exchange.responseBody.endsByClosing, !isBroken else {
+        guard exchange.responseBody.isCloseDelimited, !isBroken else {
             return self.backendFailed(exchange, .responseIncomplete)
         }
         // The close marks the end of a close-delimited body.
@@ -100,7 +100,7 @@ enum Failover {
         now: UInt64
     ) -> Step {
         let fault = failure.reason.isBackendFailure ? BackendFailure(failure) : nil
-        let isStale = exchange.stateMachine.isStale(failure)
+        let isStale = exchange.stateMachine.isStaleConnectionFailure(failure)
         if Hedge.fallBackToEarlierAttempt(exchange, after: fault, mayRetrySameBackend: isStale, now: now) {
             return .wait
         }
@@ -147,7 +147,7 @@ enum Failover {
         backend.counts.retries &+= 1
         if exchange.span != nil { ExchangeTracing.recordRetry(failure, of: backend, in: exchange, isHedge: isHedge) }
         guard exchange.logLine != nil else { return }
-        exchange.ensureExtras().failedAttempts.addAttempt(failure, of: backend.shared.name)
+        exchange.ensureExtras().failedAttemptsLogValue.addAttempt(failure, of: backend.shared.name)
     }
 
     /// Fails over a request whose backend was marked down before it responded, if that is safe.

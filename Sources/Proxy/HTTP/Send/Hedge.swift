@@ -153,7 +153,7 @@ enum Hedge {
     private static func isWithinTimeout(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64)
         -> Bool
     {
-        guard let sent = extras.earlierAttempt?.sentAt, let backend = extras.earlierAttempt?.backend,
+        guard let sent = extras.earlierAttempt?.requestSentAt, let backend = extras.earlierAttempt?.backend,
             now &- sent >= RetryHandler.responseTimeout(for: exchange, pool)
         else { return true }
         self.cancelEarlierAttempt(of: exchange)
@@ -166,9 +166,9 @@ enum Hedge {
         guard let extras = exchange.extras, let earlier = extras.earlierAttempt.take() else { return }
         exchange.releaseBackends()
         exchange.backend = earlier.backend
-        exchange.record.sentAt = earlier.sentAt
+        exchange.record.requestSentAt = earlier.requestSentAt
         exchange.attempt = consume earlier
-        exchange.stateMachine.reattached()
+        exchange.stateMachine.upstreamReattached()
     }
 
     /// Sets the deadline of the remaining attempt, which gets no more time than without hedging.
@@ -177,7 +177,7 @@ enum Hedge {
         guard case .attached = exchange.stateMachine.upstream else { return }
         let whole = RetryHandler.responseTimeout(for: exchange, pool)
         let limit = RetryHandler.attemptTimeout(for: exchange, pool)
-        let waited = min(now &- exchange.record.sentAt, whole)
+        let waited = min(now &- exchange.record.requestSentAt, whole)
         let time = waited < limit ? limit - waited : min(limit, whole - waited)
         exchange.connection.setDeadline(.exchange, now: now, after: time)
     }

@@ -18,8 +18,8 @@ enum Mirroring {
         let worker = exchange.worker
         guard let head = exchange.requestHead, mirror.percent >= 100 || worker.random.below(100) < mirror.percent
         else { return nil }
-        let pool = mirror.pool.latestVersion
-        if let length = exchange.requestBody.announcedLength, length > UInt64(mirror.maxBodySize) {
+        let pool = mirror.pool.successorOrSelf
+        if let length = exchange.requestBody.remainingContentLength, length > UInt64(mirror.maxBodySize) {
             pool.metrics.mirrorsDropped &+= 1
             return nil
         }
@@ -29,18 +29,19 @@ enum Mirroring {
             // Copy the bytes, because the request's buffer is recycled when the response starts.
             head: ByteBuffer(bytes: head.readableBytesView),
             maxBodySize: mirror.maxBodySize,
-            hashKey: pool.settings.hashKey.key(exchange.requestView(raw)),
+            hashKey: pool.settings.hashKeySource.key(exchange.requestView(raw)),
             client: exchange.connection.client.address
         )
         if let version = pool.settings.sendProxy {
             copy.proxyHeader = ByteBuffer(
-                bytes: ProxyProtocolHeader(endpoints: UpstreamProxyProtocol.addresses(of: exchange.connection)).bytes(
-                    version
-                )
+                bytes: ProxyProtocolHeader(endpoints: UpstreamProxyProtocol.addresses(of: exchange.connection))
+                    .serialized(
+                        version
+                    )
             )
         }
         copy.usesConnectionAuth = exchange.parser.request.usesConnectionAuth
-        guard worker.canBuffer else {
+        guard worker.canBufferRequestData else {
             pool.metrics.mirrorsDropped &+= 1
             return nil
         }
@@ -52,7 +53,7 @@ enum Mirroring {
     static func append(_ chunk: ByteBuffer, to extras: ExchangeExtras, of worker: Worker) {
         guard var copy = extras.mirrorCopy.take() else { return }
         let before = copy.bufferedBytes
-        if worker.canBuffer, copy.append(chunk) {
+        if worker.canBufferRequestData, copy.append(chunk) {
             extras.mirrorCopy = copy
             worker.bufferedBytes += copy.bufferedBytes - before
         } else {

@@ -52,7 +52,7 @@ enum RequestSender {
             exchange.replayBody = chunk
         } else {
             exchange.replayBody = nil
-            exchange.stateMachine.bodySentWithoutCopy()
+            exchange.stateMachine.markBodyNotReplayable()
         }
     }
 }
@@ -62,7 +62,7 @@ extension Exchange {
     func attach(_ upstream: UpstreamHandler, pool: LoopPool, now: UInt64) {
         self.upstream = upstream
         upstream.exchange = self
-        self.stateMachine.attached(reused: upstream.isReused)
+        self.stateMachine.upstreamAttached(reused: upstream.isReused)
         upstream.backend.counts.requests &+= 1
         self.recordRequestSent(now: now)
         if upstream.proxyHeader != nil { UpstreamProxyProtocol.send(upstream) }

@@ -9,7 +9,7 @@ final class ResponseDrainer {
     /// The largest body that is drained.
     ///
     /// Error pages are usually smaller.
-    private static let maxSize: UInt64 = 65_536
+    private static let maxBodySize: UInt64 = 65_536
     /// The drain timeout in nanoseconds.
     static let timeout: UInt64 = 5_000_000_000
 
@@ -21,7 +21,7 @@ final class ResponseDrainer {
     init?(_ head: ResponseHead) {
         guard head.keepAlive else { return nil }
         self.body = BodyReader(head.framing)
-        if let length = self.body.announcedLength, length > Self.maxSize { return nil }
+        if let length = self.body.remainingContentLength, length > Self.maxBodySize { return nil }
     }
 
     var isComplete: Bool { self.body.isComplete }
@@ -34,7 +34,7 @@ final class ResponseDrainer {
         self.partialLine.writeBuffer(&bytes)
         let result = self.body.read(&self.partialLine, as: .plain) { _ in }
         self.partialLine.discardReadBytes()
-        guard result != .failed, self.body.payloadBytes <= Self.maxSize else { return false }
-        return !self.isComplete || (self.partialLine.readableBytes == 0 && !self.body.isAmbiguous)
+        guard result != .failed, self.body.payloadBytes <= Self.maxBodySize else { return false }
+        return !self.isComplete || (self.partialLine.readableBytes == 0 && !self.body.hasAmbiguousFraming)
     }
 }

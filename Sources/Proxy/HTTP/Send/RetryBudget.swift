@@ -35,7 +35,7 @@ struct RetryBudget {
     }
 
     /// Takes one retry out of the budget; false when it is used up.
-    mutating func tryWithdraw(now: UInt64) -> Bool {
+    mutating func tryConsumeRetry(now: UInt64) -> Bool {
         self.advance(to: now)
         if let percent = self.percent {
             let allowed = self.minimum + self.requestsBySecond.reduce(0, +) * percent / 100

@@ -34,7 +34,7 @@ enum RetryHandler {
         let slots = pool.shared.retrySlots
         // A request holds a single slot in the retry concurrency limit for all of its retries.
         let isHeld = extras.concurrencySlots.contains(slots)
-        guard isHeld || slots.hasFreeSlot, pool.retryBudget.tryWithdraw(now: now),
+        guard isHeld || slots.hasFreeSlot, pool.retryBudget.tryConsumeRetry(now: now),
             isHeld || extras.concurrencySlots.acquire(from: slots)
         else {
             pool.metrics.retriesRefused &+= 1
@@ -70,7 +70,7 @@ enum RetryHandler {
             Failover.recordRetry(of: exchange, after: .status(head.status), backend: backend)
         }
         if let attempt = exchange.attempt.take() { attempt.discardResponse(head, rest: rest, now: now) }
-        exchange.stateMachine.detached()
+        exchange.stateMachine.upstreamDetached()
     }
 
     // MARK: Time
@@ -85,7 +85,7 @@ enum RetryHandler {
             return nil
         }
         let whole = self.responseTimeout(for: exchange, pool)
-        let waited = now &- exchange.record.sentAt
+        let waited = now &- exchange.record.requestSentAt
         guard waited < whole else { return nil }
         let hedges = self.policy(for: exchange, pool)?.isHedgingEnabled == true
         // Another backend would lack the session or connection authentication, and might respond first.
@@ -96,7 +96,7 @@ enum RetryHandler {
             let other = self.leaseUntriedBackend(for: exchange, pool: pool, now: now)
         {
             if hedges { Hedge.begin(exchange) } else { Failover.abandonBackend(exchange, pool, after: .timeout) }
-            exchange.stateMachine.detached()
+            exchange.stateMachine.upstreamDetached()
             return .send(other, pool)
         }
         exchange.connection.setDeadline(.exchange, now: now, after: whole - waited)
@@ -110,7 +110,7 @@ enum RetryHandler {
         else {
             return nil
         }
-        if pool.currentSnapshot.table.hasUntried(than: exchange.triedBackends.indices),
+        if pool.currentSnapshot.table.hasUntriedBackend(than: exchange.triedBackends.indices),
             self.acquireRetryPermit(for: exchange, pool: pool, now: now),
             case .backend(let other) = exchange.acquire(from: pool, now: now)
         {

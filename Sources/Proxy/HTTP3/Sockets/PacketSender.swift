@@ -42,7 +42,7 @@ final class PacketSender: SocketSource {
 
     /// Queues the packet in ``buffer`` with the given ECN bits.
     func send(_ count: Int, to path: DatagramPath, ecn: UInt8, by replySocket: DatagramReplySocket) {
-        if self.gsoBatch == nil { self.loop.retainForIteration(self) }
+        if self.gsoBatch == nil { self.loop.retainUntilIterationEnds(self) }
         var gsoBatch: GSOBatch
         if let open = self.gsoBatch, open.socket == replySocket.socket, open.path == path, open.ecn == ecn,
             open.hasRoom(for: count)

@@ -12,7 +12,7 @@ final class QUICAcceptor: @unchecked Sendable {
     /// The interval for checking which shared sockets other instances own.
     ///
     /// New connections may go to a dead instance for this long.
-    private static let slotCheckInterval = TimeAmount.milliseconds(100)
+    private static let socketOwnershipCheckInterval = TimeAmount.milliseconds(100)
     /// The number of TCP clients sent `Alt-Svc` after which the absence of QUIC packets causes a warning.
     private static let noTrafficWarningThreshold: UInt64 = 1_000
 
@@ -75,32 +75,34 @@ final class QUICAcceptor: @unchecked Sendable {
                 "other instances own all HTTP/3 sockets; add ListenDatagram= lines to the socket unit"
             )
         }
-        self.checkSlotsPeriodically()
+        self.checkSocketOwnershipPeriodically()
     }
 
-    private func checkSlotsPeriodically() {
+    private func checkSocketOwnershipPeriodically() {
         let worker = self.dispatcher.worker
         guard !self.isClosed, !worker.isStopped, !self.endpoints.isEmpty else { return }
-        self.checkSlots(acceptState: !self.sockets.isInherited || self.acceptState.shouldAccept(at: worker.now))
+        self.checkSocketOwnership(
+            acceptState: !self.sockets.isInherited || self.acceptState.shouldAccept(at: worker.now)
+        )
         let advertised =
             (self.dispatcher.listener.metrics.completedHandshakes &- self.initialHandshakeCount)
             &* UInt64(worker.loopCount)
         if advertised >= Self.noTrafficWarningThreshold, !self.sockets.hasReceivedPackets.load(ordering: .relaxed) {
             self.warnOnce("HTTP/3 is advertised but no packets arrive; allow UDP in firewalls and load balancers")
         }
-        let delay = self.sockets.isInherited ? Self.slotCheckInterval : .seconds(1)
-        worker.eventLoop.scheduleTask(in: delay) { [weak self] in self?.checkSlotsPeriodically() }
+        let delay = self.sockets.isInherited ? Self.socketOwnershipCheckInterval : .seconds(1)
+        worker.eventLoop.scheduleTask(in: delay) { [weak self] in self?.checkSocketOwnershipPeriodically() }
     }
 
-    private func checkSlots(acceptState: Bool) {
+    private func checkSocketOwnership(acceptState: Bool) {
         let review = self.sockets.updateSteering(self.endpoints.map(\.socketSlot), accepting: acceptState)
-        if review.attachFailed {
+        if review.steeringAttachFailed {
             self.warnOnce(
                 "the kernel cannot steer packets by connection ID; QUIC connection migration will fail"
             )
         }
         guard let first = self.endpoints.first else { return }
-        first.watchFreeSlots(for: review.firstAcceptingSlot == first.socketSlot ? review.freeSlots : [])
+        first.readUnownedSockets(for: review.firstAcceptingSlot == first.socketSlot ? review.freeSlots : [])
     }
 
     private func warnOnce(_ text: String) {
@@ -118,7 +120,7 @@ final class QUICAcceptor: @unchecked Sendable {
     func close() async {
         try? await self.dispatcher.worker.eventLoop.submit {
             self.isClosed = true
-            self.checkSlots(acceptState: false)
+            self.checkSocketOwnership(acceptState: false)
         }.get()
         for endpoint in self.endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.drain() }.get() }
     }

@@ -32,7 +32,7 @@ final class QUICSockets: Sendable {
     private struct State {
         /// The byte offsets of this process's fcntl locks, tracked here because `F_GETLK` reports only those of other
         /// processes.
-        var lockedBytes: Set<Int> = []
+        var heldLockOffsets: Set<Int> = []
         /// The slots that this process last steered new connections to.
         var steeredSlots: [Int]?
     }
@@ -103,7 +103,7 @@ final class QUICSockets: Sendable {
     func release(_ slot: Int) { self.state.withLockedValue { _ = self.setLock(.owned, slot, to: false, &$0) } }
 
     /// Whether no process currently owns the slot.
-    func isFree(_ slot: Int) -> Bool {
+    func isSlotUnowned(_ slot: Int) -> Bool {
         self.descriptors.indices.contains(slot) && self.state.withLockedValue { !self.isLocked(.owned, slot, $0) }
     }
 
@@ -115,7 +115,7 @@ final class QUICSockets: Sendable {
         let firstAcceptingSlot: Int?
         let freeSlots: [Int]
         /// Whether the kernel rejected the steering program.
-        let attachFailed: Bool
+        let steeringAttachFailed: Bool
     }
 
     /// Marks this node's slots as accepting or not, and steers new connections to all instances' accepting slots.
@@ -133,15 +133,19 @@ final class QUICSockets: Sendable {
             let isDue =
                 steeredSlots != state.steeredSlots || taking.first.map(slots.contains) == true && self.isInherited
             state.steeredSlots = steeredSlots
-            let attachFailed =
+            let steeringAttachFailed =
                 isDue && self.descriptors.count > 1
                 && !SteeringProgram(newConnectionsTo: steeredSlots).attach(to: self.descriptors[0])
-            return SlotStatus(firstAcceptingSlot: taking.first, freeSlots: freeSlots, attachFailed: attachFailed)
+            return SlotStatus(
+                firstAcceptingSlot: taking.first,
+                freeSlots: freeSlots,
+                steeringAttachFailed: steeringAttachFailed
+            )
         }
     }
 
     private func isLocked(_ kind: LockKind, _ slot: Int, _ state: State) -> Bool {
-        if state.lockedBytes.contains(kind.rawValue + slot) { return true }
+        if state.heldLockOffsets.contains(kind.rawValue + slot) { return true }
         guard self.isInherited else { return false }
         var lock = Self.lock(F_WRLCK, on: kind.rawValue + slot)
         // Treat an error as locked.
@@ -153,10 +157,10 @@ final class QUICSockets: Sendable {
     /// Returns false if another process holds it.
     private func setLock(_ kind: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
         let byte = kind.rawValue + slot
-        guard state.lockedBytes.contains(byte) != isSet else { return true }
+        guard state.heldLockOffsets.contains(byte) != isSet else { return true }
         var lock = Self.lock(isSet ? F_WRLCK : F_UNLCK, on: byte)
         guard !self.isInherited || fcntl(self.descriptors[0], F_SETLK, &lock) == 0 else { return false }
-        if isSet { state.lockedBytes.insert(byte) } else { state.lockedBytes.remove(byte) }
+        if isSet { state.heldLockOffsets.insert(byte) } else { state.heldLockOffsets.remove(byte) }
         return true
     }
 

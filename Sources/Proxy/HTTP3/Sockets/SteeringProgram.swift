@@ -10,7 +10,7 @@ struct SteeringProgram {
     /// The connection ID's offset in short and long headers.
     ///
     /// In a long header, its length precedes it.
-    private static let idOffsets = (short: 1, long: 6)
+    private static let connectionIDOffsets = (short: 1, long: 6)
 
     private var instructions: [clinux_filter_step] = []
 
@@ -18,40 +18,40 @@ struct SteeringProgram {
     ///
     /// If that is empty, the kernel hashes the client's address.
     init(newConnectionsTo slots: [Int]) {
-        let (original, copy) = ConnectionID.checkOffsets
-        let long = Self.idOffsets.long
-        self.add(CLINUX_LOAD_BYTE, 0)
-        self.add(CLINUX_SKIP_IF_ANY, 0x80, ifTrue: 5)
-        self.returnSlot(ofIDAt: Self.idOffsets.short)
-        self.add(CLINUX_LOAD_BYTE, long - 1)
-        self.add(CLINUX_SKIP_IF_EQUAL, ConnectionID.size, ifFalse: 9)
-        self.add(CLINUX_LOAD_HALF, long + original)
-        self.add(CLINUX_PUT_ASIDE)
-        self.add(CLINUX_LOAD_HALF, long + copy)
-        self.add(CLINUX_SKIP_IF_SAME, ifFalse: 5)
-        self.returnSlot(ofIDAt: long)
-        self.add(CLINUX_LOAD_WORD, long + 4)
-        self.add(CLINUX_REMAINDER, max(1, slots.count))
+        let (original, copy) = ConnectionID.checkByteOffsets
+        let long = Self.connectionIDOffsets.long
+        self.appendInstruction(CLINUX_LOAD_BYTE, 0)
+        self.appendInstruction(CLINUX_SKIP_IF_ANY, 0x80, ifTrue: 5)
+        self.emitReturnSocketIndex(ofIDAt: Self.connectionIDOffsets.short)
+        self.appendInstruction(CLINUX_LOAD_BYTE, long - 1)
+        self.appendInstruction(CLINUX_SKIP_IF_EQUAL, ConnectionID.size, ifFalse: 9)
+        self.appendInstruction(CLINUX_LOAD_HALF, long + original)
+        self.appendInstruction(CLINUX_PUT_ASIDE)
+        self.appendInstruction(CLINUX_LOAD_HALF, long + copy)
+        self.appendInstruction(CLINUX_SKIP_IF_SAME, ifFalse: 5)
+        self.emitReturnSocketIndex(ofIDAt: long)
+        self.appendInstruction(CLINUX_LOAD_WORD, long + 4)
+        self.appendInstruction(CLINUX_REMAINDER, max(1, slots.count))
         for (index, slot) in slots.enumerated() {
-            self.add(CLINUX_SKIP_IF_EQUAL, index, ifFalse: 1)
-            self.add(CLINUX_KEEP, slot)
+            self.appendInstruction(CLINUX_SKIP_IF_EQUAL, index, ifFalse: 1)
+            self.appendInstruction(CLINUX_KEEP, slot)
         }
-        self.add(CLINUX_KEEP, Int(UInt32.max))
+        self.appendInstruction(CLINUX_KEEP, Int(UInt32.max))
     }
 
     /// Emits five instructions that return the slot encoded in a connection ID.
-    private mutating func returnSlot(ofIDAt offset: Int) {
-        self.add(CLINUX_LOAD_BYTE, offset + ConnectionID.slotOffsets.mask)
-        self.add(CLINUX_PUT_ASIDE)
-        self.add(CLINUX_LOAD_BYTE, offset + ConnectionID.slotOffsets.slot)
-        self.add(CLINUX_DIFFER)
-        self.add(CLINUX_RETURN)
+    private mutating func emitReturnSocketIndex(ofIDAt offset: Int) {
+        self.appendInstruction(CLINUX_LOAD_BYTE, offset + ConnectionID.socketSlotOffsets.mask)
+        self.appendInstruction(CLINUX_PUT_ASIDE)
+        self.appendInstruction(CLINUX_LOAD_BYTE, offset + ConnectionID.socketSlotOffsets.slot)
+        self.appendInstruction(CLINUX_DIFFER)
+        self.appendInstruction(CLINUX_RETURN)
     }
 
     /// Appends an instruction.
     ///
     /// `ifTrue` and `ifFalse` are jump offsets.
-    private mutating func add(_ code: CInt, _ value: Int = 0, ifTrue: UInt8 = 0, ifFalse: UInt8 = 0) {
+    private mutating func appendInstruction(_ code: CInt, _ value: Int = 0, ifTrue: UInt8 = 0, ifFalse: UInt8 = 0) {
         self.instructions.append(
             clinux_filter_step(
                 code: UInt16(code),

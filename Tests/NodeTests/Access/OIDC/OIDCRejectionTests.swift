@@ -132,7 +132,7 @@ struct OIDCRejectionTests {
             let seal = OIDCSealer(secrets: [SymmetricKey(data: Array(0..<32))], client: client)
             var random = SystemRandomNumberGenerator()
             let began = WallClock.milliseconds - UInt64(seconds) * 1_000
-            let attempt = OIDCLoginAttempt(target: "/", now: began, using: &random)
+            let attempt = OIDCLoginAttempt(originalRequestTarget: "/", now: began, using: &random)
             let context = "state a.example \(browser.cookies[0].name.suffix(22))"
             back["state"] = String(decoding: seal.seal(attempt, context: context, using: &random), as: UTF8.self)
             #expect(try browser.callback(back).status != 400)

@@ -135,7 +135,7 @@ final class ClusterSimulation {
         guard let process = host.process else { return }
         guard host.stop == nil else { return hold(happening, at: host) }
         guard process.seals != nil else {
-            guard datagram.bytes.count <= PacketSealer.maxPacket else { return }
+            guard datagram.bytes.count <= PacketSealer.maxPacketSize else { return }
             let event = GossipEvent.packet(payload: datagram.bytes, sender: datagram.sender, source: datagram.source)
             return step(process, event, heard: datagram.sender, junk: datagram.isJunk ? datagram : nil)
         }

@@ -93,7 +93,7 @@ struct SimulatedAttacker {
             let subject = BackendOverride.Subject(pool: "x\(random.below(5_000))", backend: "x", property: .weight)
             let time = HybridTime(milliseconds: random.next() >> 17, counter: 0)
             writer.backendOverride(BackendOverride(subject: subject, value: nil, time: time, origin: "x"))
-            writer.ping(Ping(sequence: random.next(), target: .anyone, wantsRecord: true))
+            writer.ping(Ping(sequence: random.next(), target: .anyNode, wantsRecord: true))
             var part = LoadMessage(sequence: random.next(), wantsRelay: random.below(2) == 0)
             part.report.counts = [.init(key: BackendKey(rawValue: random.next()), inFlight: 1)]
             part.healthReports = [

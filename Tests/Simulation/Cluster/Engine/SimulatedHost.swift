@@ -120,7 +120,7 @@ struct SimulatedSealing {
 
     init(own: MemberIdentity, ring: KeyRing, settings: GossipSettings) {
         let security = ClusterSecurity.sealed(ring)
-        let size = settings.maxTransfer
+        let size = settings.maxTransferBytes
         sealer = PacketSealer(localIdentity: own, cluster: Self.cluster, security: security, maxTransfer: size)
         opener = PacketOpener(localIdentity: own, cluster: Self.cluster, security: security, maxTransfer: size)
     }

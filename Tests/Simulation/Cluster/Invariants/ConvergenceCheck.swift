@@ -60,7 +60,7 @@ struct ConvergenceCheck {
         }
         for (subject, backendOverride) in simulation.checker.established {
             guard let held = first.machine.overrides[subject],
-                held == backendOverride || held.wins(over: backendOverride)
+                held == backendOverride || held.supersedes(over: backendOverride)
             else {
                 return "\(backendOverride) was lost"
             }

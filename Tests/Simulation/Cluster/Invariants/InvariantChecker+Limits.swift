@@ -17,7 +17,7 @@ extension InvariantChecker {
         limits.overrides = machine.overrides.all.count { $0.kind == .override }
         limits.waiting =
             machine.probes.count + machine.relayedProbes.count + machine.suspicions.count
-            + machine.verifications.count + machine.exchanges.count + machine.rebroadcasts.count
+            + machine.livenessChecks.count + machine.exchanges.count + machine.rebroadcasts.count
         limits.relayedBytes = machine.relayBatch.byteCount
         if limits.members > settings.maxMembers || machine.table.count > settings.maxMembers {
             fail("\(process.identity) holds \(limits.members) members")
@@ -26,7 +26,7 @@ extension InvariantChecker {
             fail("\(process.identity) holds \(limits.overrides) decisions")
         }
         if limits.updates > 512 { fail("\(process.identity) has \(limits.updates) queued updates") }
-        if machine.probes.count > 16 || machine.relayedProbes.count > 64 || machine.verifications.count > 128
+        if machine.probes.count > 16 || machine.relayedProbes.count > 64 || machine.livenessChecks.count > 128
             || machine.exchanges.count > 18 || machine.rebroadcasts.count > 8
             || machine.suspicions.count > machine.table.live.count
         {

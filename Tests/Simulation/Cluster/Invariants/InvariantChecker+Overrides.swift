@@ -8,7 +8,9 @@ extension InvariantChecker {
         by process: SimulatedProcess,
         of simulation: ClusterSimulation
     ) {
-        if let earlier, !backendOverride.wins(over: earlier) { fail("\(backendOverride) does not win over \(earlier)") }
+        if let earlier, !backendOverride.supersedes(over: earlier) {
+            fail("\(backendOverride) does not win over \(earlier)")
+        }
         guard disturbance == nil, !isHostile, simulation.network.cuts.isEmpty else { return }
         // Wait only for members that have joined, are running and are known to the origin.
         let others = simulation.members.filter { member in
@@ -27,7 +29,7 @@ extension InvariantChecker {
     func hearOverrides(_ process: SimulatedProcess) {
         for backendOverride in Array(overrides.keys) {
             guard let held = process.machine.overrides[backendOverride.subject] else { continue }
-            if held == backendOverride || held.wins(over: backendOverride) {
+            if held == backendOverride || held.supersedes(over: backendOverride) {
                 hear(backendOverride, by: process.identity, isMeasured: true)
             }
         }
@@ -51,7 +53,8 @@ extension InvariantChecker {
         }
         guard !isHostile, overrides.count <= 64 else { return }
         for backendOverride in overrides {
-            if let earlier = process.savedOverrides[backendOverride.subject], earlier.wins(over: backendOverride) {
+            if let earlier = process.savedOverrides[backendOverride.subject], earlier.supersedes(over: backendOverride)
+            {
                 fail("\(process.identity) goes back from \(earlier) to \(backendOverride)")
             }
             process.savedOverrides[backendOverride.subject] = backendOverride

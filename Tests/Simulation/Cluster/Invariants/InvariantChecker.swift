@@ -154,7 +154,7 @@ final class InvariantChecker {
 
     /// A packet is sent.
     func send(_ payload: [UInt8], sealed: Int, to address: PeerAddress, by process: SimulatedProcess) {
-        if payload.count > settings.maxPayload || sealed > PacketSealer.maxPacket {
+        if payload.count > settings.maxPayload || sealed > PacketSealer.maxPacketSize {
             fail("\(process.identity) sends \(payload.count) bytes, \(sealed) with the seal")
         }
         guard address == SimulatedAttacker.address else { return }

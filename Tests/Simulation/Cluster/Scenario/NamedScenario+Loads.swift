@@ -24,7 +24,7 @@ extension NamedScenario {
             scenario,
             random in
             scenario.hostCount = 9
-            scenario.settings.maxMesh = 6
+            scenario.settings.maxFullMeshMembers = 6
             scenario.interval = 200_000
             for host in 0..<6 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(200))))) }
             scenario.add(.settle(.start, within: .seconds(8)))

@@ -13,7 +13,7 @@ struct LegacyHealthState: SimulatedHealthState {
     }
 
     private(set) var state = CheckHistory.State.unchecked
-    private(set) var isChecking = false
+    private(set) var isCheckingLocally = false
     private let own: String
     private let timing: ClusterHealthState.Timing
     private var records: [Record] = []
@@ -26,9 +26,9 @@ struct LegacyHealthState: SimulatedHealthState {
         silentSince = now
     }
 
-    var nextTickAt: Duration? {
+    var nextEvaluationAt: Duration? {
         let stale = records.map { $0.checkedAt + timing.reportTTL }.min()
-        let silence = isChecking ? nil : silentSince.map { $0 + timing.reportTimeout }
+        let silence = isCheckingLocally ? nil : silentSince.map { $0 + timing.reportTimeout }
         return [stale, silence].compactMap { $0 }.min()
     }
 
@@ -61,7 +61,7 @@ struct LegacyHealthState: SimulatedHealthState {
     }
 
     mutating func recordCheck(_ history: CheckHistory, now: Duration) -> ClusterHealthState.Change {
-        guard isChecking else { return .none }
+        guard isCheckingLocally else { return .none }
         store(Record(member: own, isUp: history.state == .up, streak: history.confirmingResultCount, checkedAt: now))
         return settle(now: now)
     }
@@ -81,14 +81,15 @@ struct LegacyHealthState: SimulatedHealthState {
     private mutating func settle(now: Duration) -> ClusterHealthState.Change {
         records.removeAll { now - $0.checkedAt >= timing.reportTTL }
         silentSince = records.contains { $0.member != own } ? nil : silentSince ?? now
-        let wasChecking = isChecking
-        isChecking = checkers.contains(own) || silentSince.map { now - $0 >= timing.reportTimeout } ?? false
-        if wasChecking, !isChecking { records.removeAll { $0.member == own } }
+        let wasChecking = isCheckingLocally
+        isCheckingLocally = checkers.contains(own) || silentSince.map { now - $0 >= timing.reportTimeout } ?? false
+        if wasChecking, !isCheckingLocally { records.removeAll { $0.member == own } }
         let before = state
         state = majorityState()
         return .init(
             transition: state == before ? .unchanged : state == .up ? .becameUp : .becameDown,
-            checkAction: isChecking == wasChecking ? .unchanged : isChecking ? .startChecking : .stopChecking
+            checkAction: isCheckingLocally == wasChecking
+                ? .unchanged : isCheckingLocally ? .startChecking : .stopChecking
         )
     }
 

@@ -6,9 +6,9 @@ protocol SimulatedHealthState {
     static var candidateCount: Int { get }
 
     var state: CheckHistory.State { get }
-    var isChecking: Bool { get }
+    var isCheckingLocally: Bool { get }
     var isDownOnlyByPeers: Bool { get }
-    var nextTickAt: Duration? { get }
+    var nextEvaluationAt: Duration? { get }
     func localObservation(now: Duration) -> ClusterHealthState.Observation?
 
     mutating func setCandidates(to: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change

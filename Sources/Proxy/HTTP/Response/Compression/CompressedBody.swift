@@ -33,7 +33,7 @@ final class CompressedBody {
     /// Whether the backend has closed the connection, which ends a close-delimited body.
     private var isInputEnded = false
     private(set) var isFullyWritten = false
-    var isQueued = false
+    var isQueuedInScheduler = false
 
     /// Returns nil if the event loop's encoder memory is exhausted.
     ///
@@ -67,9 +67,9 @@ final class CompressedBody {
     }
 
     /// Whether compression work remains, which pauses backend reads and keeps the exchange open.
-    var isBusy: Bool { !self.pendingInput.isEmpty || (self.isComplete && !self.isFullyWritten) }
+    var hasPendingWork: Bool { !self.pendingInput.isEmpty || (self.isInputComplete && !self.isFullyWritten) }
 
-    private var isComplete: Bool { self.isInputEnded || self.exchange?.responseBody.isComplete == true }
+    private var isInputComplete: Bool { self.isInputEnded || self.exchange?.responseBody.isComplete == true }
 
     // MARK: Input
 
@@ -81,7 +81,7 @@ final class CompressedBody {
     /// Compresses as much queued input as this event loop iteration's budget allows.
     func compress(into output: inout ByteBuffer) {
         guard !self.isFullyWritten else { return }
-        if self.isComplete, self.remainingCachedOutput == nil {
+        if self.isInputComplete, self.remainingCachedOutput == nil {
             self.remainingCachedOutput = self.cacheCursor?.cachedOutput(waiting: &self.pendingInput)
         }
         guard self.remainingCachedOutput == nil else { return self.writeCached(to: &output) }
@@ -98,11 +98,11 @@ final class CompressedBody {
             if chunk.readableBytes > 0 { self.pendingInput[0] = chunk } else { self.pendingInput.removeFirst() }
             // Finish the compressed stream in the same call as the last input, which saves the encoder a copy into its
             // window.
-            isEnded = self.pendingInput.isEmpty && self.isComplete
+            isEnded = self.pendingInput.isEmpty && self.isInputComplete
             self.write(part, isEnded ? .end : .more, to: &output)
             self.scheduler.chargeBudget(part.readableBytes, by: self.kind)
         }
-        guard self.isComplete else { return }
+        guard self.isInputComplete else { return }
         if !isEnded { self.write(ByteBuffer(), .end, to: &output) }
         self.writeEnd(to: &output)
     }
@@ -112,7 +112,7 @@ final class CompressedBody {
     /// A small, complete body needs an encoder for only one call, so it releases its reservation. Otherwise a few
     /// hundred waiting clients would exhaust the encoder memory and disable compression for other responses.
     private func deferToNextIteration() {
-        if self.hasEncoderReservation, self.encoder == nil, self.isComplete,
+        if self.hasEncoderReservation, self.encoder == nil, self.isInputComplete,
             self.pendingInput.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesPerIteration
         {
             self.releaseEncoder()
@@ -194,7 +194,7 @@ final class CompressedBody {
     // MARK: Later iterations
 
     /// Resumes compression when the client becomes writable.
-    func clientResumed() { if self.isBusy { self.scheduler.enqueue(self) } }
+    func clientResumed() { if self.hasPendingWork { self.scheduler.enqueue(self) } }
 
     /// Compresses more of the body and queues it for the client; returns whether ``send()`` has to follow.
     func resume() -> Bool {
@@ -214,7 +214,7 @@ final class CompressedBody {
         let now = exchange.worker.now
         guard !self.isFullyWritten else {
             let upstream = exchange.upstream
-            let isClean = exchange.attempt?.unparsedBytes == nil && !exchange.responseBody.isAmbiguous
+            let isClean = exchange.attempt?.unparsedBytes == nil && !exchange.responseBody.hasAmbiguousFraming
             exchange.finish(nil, isClean: isClean, now: now)
             upstream?.resumeReading()
             return

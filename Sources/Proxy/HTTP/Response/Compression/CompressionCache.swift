@@ -10,15 +10,15 @@ final class CompressionCache {
     /// The limit on the total size of uncompressed and compressed bodies.
     static let maxCachedBytes = 8 << 20
     /// The limit on cached bodies, and on keys remembered as seen once.
-    private static let maxCount = 1_024
+    private static let maxEntryCount = 1_024
     /// The maximum number of bodies being recorded concurrently.
-    private static let maxRecordings = 4
+    private static let maxConcurrentRecordings = 4
 
     final class Body {
         var uncompressed = ByteBuffer()
         /// The compressed body, without chunked framing.
         var encoded = ByteBuffer()
-        fileprivate var lastUse = 0
+        fileprivate var lastAccessOrder = 0
 
         fileprivate var cachedBytes: Int { self.uncompressed.capacity + self.encoded.capacity }
     }
@@ -27,8 +27,8 @@ final class CompressionCache {
     /// Keys seen once.
     ///
     /// Most responses never repeat, so only the second occurrence is recorded.
-    private var keysSeenOnce: Set<Int> = []
-    private var recordingKeys: Set<Int> = []
+    private var cacheKeysSeenOnce: Set<Int> = []
+    private var cacheKeysBeingRecorded: Set<Int> = []
     private var accessCounter = 0
     private(set) var cachedBytes = 0
 
@@ -54,7 +54,7 @@ final class CompressionCache {
     func body(at key: Int) -> Body? {
         guard let body = self.bodies[key] else { return nil }
         self.accessCounter += 1
-        body.lastUse = self.accessCounter
+        body.lastAccessOrder = self.accessCounter
         return body
     }
 
@@ -64,23 +64,27 @@ final class CompressionCache {
     ///
     /// If true, the caller must call ``endRecording(of:as:)``.
     func beginRecording(of key: Int) -> Bool {
-        if self.keysSeenOnce.count >= Self.maxCount { self.keysSeenOnce.removeAll(keepingCapacity: true) }
-        guard !self.keysSeenOnce.insert(key).inserted, self.recordingKeys.count < Self.maxRecordings else {
+        if self.cacheKeysSeenOnce.count >= Self.maxEntryCount {
+            self.cacheKeysSeenOnce.removeAll(keepingCapacity: true)
+        }
+        guard !self.cacheKeysSeenOnce.insert(key).inserted,
+            self.cacheKeysBeingRecorded.count < Self.maxConcurrentRecordings
+        else {
             return false
         }
-        self.keysSeenOnce.remove(key)
-        return self.recordingKeys.insert(key).inserted
+        self.cacheKeysSeenOnce.remove(key)
+        return self.cacheKeysBeingRecorded.insert(key).inserted
     }
 
     /// Caches a body, evicting the least recently used.
     ///
     /// Pass nil if it was incomplete or too large.
     func endRecording(of key: Int, as body: Body?) {
-        self.recordingKeys.remove(key)
+        self.cacheKeysBeingRecorded.remove(key)
         guard let body else { return }
         self.remove(key)
-        while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes || self.bodies.count >= Self.maxCount,
-            let oldest = self.bodies.min(by: { $0.value.lastUse < $1.value.lastUse })
+        while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes || self.bodies.count >= Self.maxEntryCount,
+            let oldest = self.bodies.min(by: { $0.value.lastAccessOrder < $1.value.lastAccessOrder })
         {
             self.remove(oldest.key)
         }

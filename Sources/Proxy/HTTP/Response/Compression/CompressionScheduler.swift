@@ -14,7 +14,7 @@ final class CompressionScheduler {
     /// The fewest bytes that are worth compressing in an iteration.
     private static let minChunkSize = 4_096
     /// The encoder memory limit, beyond which responses are sent uncompressed.
-    private static let maxReservedBytes = 64 << 20
+    private static let maxEncoderMemory = 64 << 20
     private static let maxIdleEncoders = 8
 
     private let eventLoop: any EventLoop
@@ -22,7 +22,7 @@ final class CompressionScheduler {
     private var spentBudget = 0
     /// The bodies queued for later iterations, oldest first.
     private var queuedBodies: [CompressedBody] = []
-    private var isRoundScheduled = false
+    private var isCompressionScheduled = false
     private(set) var idleEncoders: [(kind: EncoderKind, encoder: any BodyEncoder)] = []
     /// The memory size of each encoder kind used so far.
     private var memorySizeByKind: [EncoderKind: Int] = [:]
@@ -40,9 +40,11 @@ final class CompressionScheduler {
         let isLowMemory: Bool
 
         /// The CPU cost per byte relative to the fastest level.
-        var cost: Int { self.level < 3 && !self.isLowMemory ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
+        var relativeCPUCost: Int {
+            self.level < 3 && !self.isLowMemory ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24
+        }
 
-        var bytesPerIteration: Int { CompressionScheduler.maxBytesPerIteration / self.cost }
+        var bytesPerIteration: Int { CompressionScheduler.maxBytesPerIteration / self.relativeCPUCost }
 
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
             self.coding.encoder(level: self.level, usesLowMemory: self.isLowMemory)
@@ -57,10 +59,10 @@ final class CompressionScheduler {
     ///
     /// Returns false at the memory limit.
     func reserve(_ kind: EncoderKind) -> Bool {
-        guard self.reservedBytes < Self.maxReservedBytes else { return false }
+        guard self.reservedBytes < Self.maxEncoderMemory else { return false }
         if self.memorySizeByKind[kind] == nil, let first = kind.makeEncoder() {
             self.memorySizeByKind[kind] = first.memorySize
-            self.addIdle(first, kind)
+            self.addIdleEncoder(first, kind)
         }
         guard let size = self.memorySizeByKind[kind] else { return false }
         self.reservedBytes += size
@@ -85,10 +87,10 @@ final class CompressionScheduler {
 
     /// Resets an encoder and keeps it for reuse.
     func recycle(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
-        if encoder.reset() { self.addIdle(encoder, kind) }
+        if encoder.reset() { self.addIdleEncoder(encoder, kind) }
     }
 
-    private func addIdle(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
+    private func addIdleEncoder(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
         if self.idleEncoders.count == Self.maxIdleEncoders { self.idleEncoders.removeFirst() }
         self.idleEncoders.append((kind, encoder))
     }
@@ -97,33 +99,33 @@ final class CompressionScheduler {
 
     /// Returns how many bytes may still be compressed in this iteration, or 0 if too few to be worthwhile.
     func remainingBudget(for kind: EncoderKind) -> Int {
-        let room = (Self.maxBytesPerIteration - self.spentBudget) / kind.cost
+        let room = (Self.maxBytesPerIteration - self.spentBudget) / kind.relativeCPUCost
         return room < min(Self.minChunkSize, kind.bytesPerIteration) ? 0 : room
     }
 
     /// Charges compressed bytes to this iteration's budget.
     func chargeBudget(_ bytes: Int, by kind: EncoderKind) {
-        self.spentBudget += bytes * kind.cost
-        self.scheduleRound()
+        self.spentBudget += bytes * kind.relativeCPUCost
+        self.scheduleQueuedCompression()
     }
 
     /// Queues a body for a later iteration.
     func enqueue(_ body: CompressedBody) {
-        guard !body.isQueued else { return }
-        body.isQueued = true
+        guard !body.isQueuedInScheduler else { return }
+        body.isQueuedInScheduler = true
         self.queuedBodies.append(body)
-        self.scheduleRound()
+        self.scheduleQueuedCompression()
     }
 
-    private func scheduleRound() {
-        guard !self.isRoundScheduled else { return }
-        self.isRoundScheduled = true
+    private func scheduleQueuedCompression() {
+        guard !self.isCompressionScheduled else { return }
+        self.isCompressionScheduled = true
         // A task with zero delay runs once per event loop iteration, after socket I/O.
-        _ = self.eventLoop.assumeIsolated().scheduleTask(in: .zero) { self.beginRound() }
+        _ = self.eventLoop.assumeIsolated().scheduleTask(in: .zero) { self.compressQueuedBodies() }
     }
 
-    private func beginRound() {
-        self.isRoundScheduled = false
+    private func compressQueuedBodies() {
+        self.isCompressionScheduled = false
         self.spentBudget = 0
         let bodies = self.queuedBodies
         self.queuedBodies = []
@@ -134,11 +136,11 @@ final class CompressionScheduler {
                 self.queuedBodies.insert(contentsOf: bodies[index...], at: 0)
                 break
             }
-            body.isQueued = false
+            body.isQueuedInScheduler = false
             if body.resume() { written.append(body) }
         }
         // Send in one burst: compressing between sends would let the receiver sleep and need a wakeup for each.
         for body in written { body.send() }
-        if !self.queuedBodies.isEmpty { self.scheduleRound() }
+        if !self.queuedBodies.isEmpty { self.scheduleQueuedCompression() }
     }
 }

@@ -3,10 +3,14 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct AllowedKeysTests {
+@Suite struct AllowedConfigurationKeysTests {
     @Test("every allowed key exists")
     func allowedKeysExist() {
-        #expect(AllowedKeys.rollout.subtracting(ConfigurationKeys.paths).isSubset(of: AllowedKeys.layer4))
+        #expect(
+            AllowedConfigurationKeys.rollout.subtracting(ConfigurationKeys.paths).isSubset(
+                of: AllowedConfigurationKeys.layer4
+            )
+        )
     }
 
     @Test("a key that the parser learns is closed to tenants until it is listed")
@@ -29,7 +33,7 @@ import Testing
         let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
         let report = ValidationReport(file: name)
         report.beginSharedFragment(SharedFragment(name: name, localPaths: [:], includeMatches: [:], directory: "/etc"))
-        let tree = try #require(YAMLReader.tree(of: yaml, report: report, source: report.addSource(named: name)))
+        let tree = try #require(YAMLReader.tree(of: yaml, report: report, source: report.addSourceFile(named: name)))
         _ = Configuration.read(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         let rejected = report.errors.filter { $0.message.hasPrefix("allowed only") }.map(\.path)
         #expect(rejected.filter { $0.contains(".") && $0 != "certificates.dns" } == [])

@@ -1,7 +1,7 @@
 import Tracing
 
 /// Batches one event loop's finished spans for the exporter.
-struct LoopSpans {
+struct LoopSpanBuffer {
     /// The number of buffered bytes that triggers a flush.
     private static let batchSize = 65_536
 

@@ -1,14 +1,14 @@
 import Health
 import Testing
 
-@Suite struct PanicRuleTests {
+@Suite struct PanicThresholdTests {
     private func states(up: Int, down: Int) -> [BackendState] {
         Array(repeating: .up, count: up) + Array(repeating: .down, count: down)
     }
 
     @Test func is_off_by_default() {
-        #expect(!PanicRule().applies(to: states(up: 0, down: 4)))
-        #expect(PanicRule().usable(states(up: 1, down: 2)) == [true, false, false])
+        #expect(!PanicThreshold().isPanicMode(to: states(up: 0, down: 4)))
+        #expect(PanicThreshold().usableFlags(states(up: 1, down: 2)) == [true, false, false])
     }
 
     /// The arguments are the up count, the down count, the threshold and whether panic is expected.
@@ -18,21 +18,23 @@ import Testing
     ])
     func begins_when_more_than_the_threshold_is_down(up: Int, down: Int, threshold: Int, expected: Bool) {
         let states = states(up: up, down: down)
-        let rule = PanicRule(threshold: threshold)
-        #expect(rule.applies(to: states) == expected)
-        #expect(rule.usable(states) == states.map { expected || $0 == .up })
+        let rule = PanicThreshold(threshold: threshold)
+        #expect(rule.isPanicMode(to: states) == expected)
+        #expect(rule.usableFlags(states) == states.map { expected || $0 == .up })
     }
 
     @Test func ejected_counts_as_down() {
-        #expect(PanicRule(threshold: 50).usable([.up, .down, .ejected]) == [true, true, true])
+        #expect(PanicThreshold(threshold: 50).usableFlags([.up, .down, .ejected]) == [true, true, true])
     }
 
     @Test func unchecked_backends_do_not_trigger_panic() {
-        #expect(PanicRule(threshold: 0).usable([.unchecked, .unchecked]) == [false, false])
+        #expect(PanicThreshold(threshold: 0).usableFlags([.unchecked, .unchecked]) == [false, false])
     }
 
     @Test func draining_backends_are_neither_counted_nor_used() {
-        #expect(!PanicRule(threshold: 50).applies(to: [.draining, .draining, .up, .down]))
-        #expect(PanicRule(threshold: 50).usable([.draining, .down, .down, .up]) == [false, true, true, true])
+        #expect(!PanicThreshold(threshold: 50).isPanicMode(to: [.draining, .draining, .up, .down]))
+        #expect(
+            PanicThreshold(threshold: 50).usableFlags([.draining, .down, .down, .up]) == [false, true, true, true]
+        )
     }
 }

@@ -2,7 +2,7 @@
 ///
 /// A key that is not listed here works only in the node's own file. Check a new key against the trust table in
 /// `docs/security.md` before you add it.
-enum AllowedKeys {
+enum AllowedConfigurationKeys {
     /// The keys of an `apus.backend.KEY` label; the address always comes from the container engine.
     static let backendLabels: Set<String> = ["weight", "max_connections", "zone", "backup", "name"]
 

@@ -2,7 +2,7 @@ import Control
 import Gossip
 
 /// The override change needed to add or remove a backend, given the pool's current state.
-enum BackendListPlan: Equatable {
+enum BackendOverrideAction: Equatable {
     /// Set the presence override to this value, or clear it if nil.
     case setOverride(UInt32?)
     /// The pool is already in the requested state.

@@ -28,23 +28,23 @@
 ///
 /// A refresh takes O(backends + members); a report O(backends); a change of members, and every 250 ms, O(backends *
 /// members), over dense vectors. Memory is bounded by members * backends * 4 bytes.
-package struct WaterFilling: Sendable {
+package struct ClusterLoadEstimator: Sendable {
     /// The constants that the algorithm was tuned with.
     package struct Constants: Sendable, Equatable {
         /// The multiplier for the work that peers are estimated to have sent since their last report.
-        package var unreportedFactor: Float = 1.5
+        package var unreportedLoadFactor: Float = 1.5
         /// Added to a peer report's age when estimating the load sent since then; half a gossip interval by default.
         ///
         /// Without it, nodes that report at the same moment send their few requests to the same backends. With 50 such
         /// nodes the imbalance (max/mean in flight) was 1.57 without it and 1.25 with it; in other cases it does no
         /// harm.
-        package var unreportedLead = Duration.milliseconds(50)
+        package var reportAgeOffset = Duration.milliseconds(50)
         /// The number of requests added to the in-flight total when computing the target shares.
         package var extraLoad: Float = 1
         /// The interval between updates of the estimated request durations.
-        package var holdTimeUpdateInterval = Duration.milliseconds(250)
+        package var durationUpdateInterval = Duration.milliseconds(250)
         /// The time over which arrival rates are smoothed.
-        package var rateWindow = Duration.seconds(1)
+        package var arrivalRateWindow = Duration.seconds(1)
         /// A member's report that is older than this is ignored.
         package var staleAfter = Duration.seconds(3)
 
@@ -82,12 +82,12 @@ package struct WaterFilling: Sendable {
     private let nodeName: String
     /// The effective backend weights, with 0 for backends that accept no new requests.
     private var weights: [SIMD8<Float>]
-    private var holdTimes: HoldTimeEstimator
-    private var holdTimesUpdatedAt: Duration?
+    private var requestDurations: RequestDurationEstimator
+    private var durationsUpdatedAt: Duration?
     private var peerLoads: PeerLoads
     /// The peers' estimated in-flight counts (R), as of `lastDecayedAt`.
     private var remoteInFlight: [SIMD8<Float>]
-    private var advancedAt: Duration = .zero
+    private var lastDecayedAt: Duration = .zero
     /// Each backend's existing load (R + a in the formulas above), stored so that a refresh does not allocate.
     private var existingLoad: [SIMD8<Float>]
     private var targetShares: [SIMD8<Float>]
@@ -117,7 +117,7 @@ package struct WaterFilling: Sendable {
         self.nodeName = nodeName
         backendNames = backends
         weights = layout.vectors(backends.map { _ in 1 })
-        holdTimes = HoldTimeEstimator(vectorCount: layout.vectorCount)
+        requestDurations = RequestDurationEstimator(vectorCount: layout.vectorCount)
         peerLoads = PeerLoads(vectorCount: layout.vectorCount)
         remoteInFlight = Array(repeating: .zero, count: layout.vectorCount)
         existingLoad = remoteInFlight
@@ -140,7 +140,7 @@ package struct WaterFilling: Sendable {
     /// Sets the live members, with or without this node, and drops all other members' reports.
     package mutating func setMembers(_ members: [Member]) {
         let live = members.filter { $0.name != nodeName }
-        peerLoads.retain(live)
+        peerLoads.setLiveMembers(live)
         let sharing = live.filter(\.acceptsWork).map(\.name)
         nodeCount = sharing.count + 1
         ranking = TieBreakRanks(of: nodeName, among: sharing, backendNameHashes: backendNames)
@@ -151,12 +151,15 @@ package struct WaterFilling: Sendable {
     /// The limit on peers times backends above which the tie-break ranks are no longer reshuffled periodically.
     ///
     /// In larger setups, randomness alone evens out the load.
-    private static let maxRotationCost = 4_096
+    private static let maxRankComparisons = 4_096
 
     /// Reshuffles the tie-break ranks if their period has elapsed, and returns whether it did.
     mutating func rotateRanks(wallClockMilliseconds: UInt64) -> Bool {
-        let number = wallClockMilliseconds / TieBreakRanks.rotationMilliseconds(meanHoldSeconds: holdTimes.meanSeconds)
-        guard number != rotation, nodeCount > 1, ranking.comparisonCount <= Self.maxRotationCost else { return false }
+        let number =
+            wallClockMilliseconds / TieBreakRanks.rotationMilliseconds(meanHoldSeconds: requestDurations.meanSeconds)
+        guard number != rotation, nodeCount > 1, ranking.comparisonCount <= Self.maxRankComparisons else {
+            return false
+        }
         rotation = number
         tieBreakRanks = ranking.ranks(rotation: rotation)
         return true
@@ -165,14 +168,14 @@ package struct WaterFilling: Sendable {
     /// Inherits the state for a previous backend list.
     ///
     /// Must be followed by ``setMembers(_:)``. `indices` gives each backend's previous index, or nil if it is new.
-    package mutating func inheritState(from old: WaterFilling, indices: [Int?]) {
+    package mutating func inheritState(from old: ClusterLoadEstimator, indices: [Int?]) {
         let layout = self.layout
         func carry(_ values: [SIMD8<Float>]) -> [SIMD8<Float>] {
             layout.vectors(values, of: old.layout, indices: indices)
         }
-        holdTimes.inheritState(from: old.holdTimes, carry)
+        requestDurations.inheritState(from: old.requestDurations, carry)
         peerLoads.inheritState(from: old.peerLoads, carry)
-        (holdTimesUpdatedAt, advancedAt) = (old.holdTimesUpdatedAt, old.advancedAt)
+        (durationsUpdatedAt, lastDecayedAt) = (old.durationsUpdatedAt, old.lastDecayedAt)
         (smoothedArrivalRate, publishedAt) = (old.smoothedArrivalRate, old.publishedAt)
     }
 
@@ -184,28 +187,28 @@ package struct WaterFilling: Sendable {
 
     /// Applies a member's report, ignoring it unless the member is live.
     package mutating func receive(_ report: Report, from member: String, now: Duration) {
-        advance(to: now)
+        decayPeerEstimates(to: now)
         peerLoads.receive(
             report,
             from: member,
             now: now,
             layout: layout,
-            rates: holdTimes.completionRates,
+            rates: requestDurations.completionRates,
             remoteInFlight: &remoteInFlight
         )
     }
 
     /// Records `count` completed local exchanges, with a total duration of `seconds`, at a backend's configured index.
-    package mutating func recordHold(backend: Int, seconds: Double, count: Int = 1) {
+    package mutating func recordDuration(backend: Int, seconds: Double, count: Int = 1) {
         guard count > 0 else { return }
-        holdTimes.record(layout.positions[backend], seconds: Float(max(0, seconds)), count: count)
+        requestDurations.record(layout.positions[backend], seconds: Float(max(0, seconds)), count: count)
     }
 
     /// Builds a report on every backend from the local in-flight counts and the picks since the last report.
     package mutating func publish(own: [Int], arrivals: Int, now: Duration) -> Report {
         if let last = publishedAt, now > last {
             let seconds = (now - last) / .seconds(1)
-            let weight = min(1, (now - last) / constants.rateWindow)
+            let weight = min(1, (now - last) / constants.arrivalRateWindow)
             smoothedArrivalRate += weight * (Double(arrivals) / seconds - smoothedArrivalRate)
         }
         publishedAt = now
@@ -217,18 +220,21 @@ package struct WaterFilling: Sendable {
 
     /// Recomputes the targets from the local in-flight counts, given in configured order.
     package mutating func refresh(own: [Int], now: Duration) {
-        advance(to: now)
-        if let last = holdTimesUpdatedAt, now - last < constants.holdTimeUpdateInterval {
+        decayPeerEstimates(to: now)
+        if let last = durationsUpdatedAt, now - last < constants.durationUpdateInterval {
         } else {
-            holdTimesUpdatedAt = now
-            holdTimes.update()
+            durationsUpdatedAt = now
+            requestDurations.update()
             recomputePeerEstimate()
         }
         isCoordinated = nodeCount > 1 && peerLoads.hasReport(since: now - constants.staleAfter)
         guard isCoordinated else { return }
-        let unseen = peerLoads.estimateUnreportedLoad(hold: holdTimes.meanSeconds, now: now + constants.unreportedLead)
-        for (tier, vectors) in layout.tiers.enumerated() {
-            var mass = constants.extraLoad + constants.unreportedFactor * (tier == 0 ? unseen.near : unseen.far)
+        let unseen = peerLoads.estimateUnreportedLoad(
+            hold: requestDurations.meanSeconds,
+            now: now + constants.reportAgeOffset
+        )
+        for (tier, vectors) in layout.tierVectorRanges.enumerated() {
+            var mass = constants.extraLoad + constants.unreportedLoadFactor * (tier == 0 ? unseen.near : unseen.far)
             var (held, count) = (Float(0), Float(0))
             for position in vectors.lowerBound * 8..<vectors.upperBound * 8 {
                 let index = layout.indices[position]
@@ -239,7 +245,7 @@ package struct WaterFilling: Sendable {
             }
             let next = Self.nextRequestFraction(at: (held + mass) / max(1, count))
             for number in vectors { existingLoad[number] = remoteInFlight[number] + next }
-            let level = WaterFillingSolver.level(mass: mass, held: existingLoad, weights: weights, vectors: vectors)
+            let level = WaterFillingSolver.fillLevel(mass: mass, held: existingLoad, weights: weights, vectors: vectors)
             for number in vectors {
                 let part = (weights[number] * level - existingLoad[number]) / mass
                 // Negative zero must be replaced too, since its reciprocal would be the best possible score.
@@ -271,18 +277,18 @@ package struct WaterFilling: Sendable {
     var remoteInFlightVectors: [SIMD8<Float>] { remoteInFlight }
 
     /// Decays the peers' estimated in-flight counts by the elapsed time.
-    private mutating func advance(to now: Duration) {
-        let seconds = Float((now - advancedAt) / .seconds(1))
-        advancedAt = max(now, advancedAt)
+    private mutating func decayPeerEstimates(to now: Duration) {
+        let seconds = Float((now - lastDecayedAt) / .seconds(1))
+        lastDecayedAt = max(now, lastDecayedAt)
         guard seconds > 0 else { return }
         for number in remoteInFlight.indices {
-            remoteInFlight[number] *= exponential(holdTimes.completionRates[number] * -seconds)
+            remoteInFlight[number] *= exponential(requestDurations.completionRates[number] * -seconds)
         }
     }
 
     /// Recomputes the peers' estimate from their reports, so that rounding errors do not accumulate.
     private mutating func recomputePeerEstimate() {
         for number in remoteInFlight.indices { remoteInFlight[number] = .zero }
-        peerLoads.add(to: &remoteInFlight, rates: holdTimes.completionRates, now: advancedAt)
+        peerLoads.add(to: &remoteInFlight, rates: requestDurations.completionRates, now: lastDecayedAt)
     }
 }

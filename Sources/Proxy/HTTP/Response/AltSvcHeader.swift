@@ -2,7 +2,7 @@ import HTTPWire
 import NIOCore
 
 /// The `Alt-Svc` header, which advertises HTTP/3 to clients (RFC 7838).
-enum AlternativeService {
+enum AltSvcHeader {
     /// Returns the port to advertise for the just-parsed request, or 0 for no header.
     ///
     /// This is the port the client requested, since a load balancer or container runtime may map it to another. Trusted

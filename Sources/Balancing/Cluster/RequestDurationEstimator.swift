@@ -1,7 +1,7 @@
 /// The locally measured time that exchanges stay in flight (hold time), per pool and per backend.
 ///
 /// Peers' reported counts decay at the rate at which exchanges complete at the backend.
-struct HoldTimeEstimator: Sendable {
+struct RequestDurationEstimator: Sendable {
     /// The pool-wide moving average over about 100 exchanges, in seconds.
     ///
     /// Zero before the first exchange.
@@ -32,7 +32,7 @@ struct HoldTimeEstimator: Sendable {
     }
 
     /// Inherits the measurements of a previous backend list, whose vectors `carry` converts to the new layout.
-    mutating func inheritState(from old: HoldTimeEstimator, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
+    mutating func inheritState(from old: RequestDurationEstimator, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         meanSeconds = old.meanSeconds
         (completionRates, holdTimeSums, counts) = (
             carry(old.completionRates), carry(old.holdTimeSums), carry(old.counts)

@@ -2,7 +2,7 @@ import Balancing
 package import Gossip
 
 /// The hashes that identify pools and backends in gossip packets.
-package enum ClusterKeys {
+package enum GossipIdentifiers {
     /// Returns the hash that identifies a pool in gossip.
     ///
     /// Names contain no NUL, so it cannot equal a backend's identifier.

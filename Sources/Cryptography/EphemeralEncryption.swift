@@ -5,18 +5,18 @@ import CNettle
 /// The receiver creates a ``KeyPair`` and sends its public key. This gives forward secrecy: recorded traffic stays
 /// secret even if all long-term keys leak. It does not authenticate the peer, so both messages must be authenticated
 /// separately.
-package enum EphemeralSeal {
+package enum EphemeralEncryption {
     /// The size in bytes of a public or private key.
     package static let keySize = 32
     private static let salt = Array("apus ephemeral 1".utf8)
 
     /// The receiver's ephemeral key pair, kept until the response arrives.
-    package struct Offer: Sendable {
+    package struct KeyPair: Sendable {
         private let secret: [UInt8]
         /// The X25519 public key to send to the peer.
         package let publicKey: [UInt8]
 
-        /// Creates a key pair from a random, single-use `secret`; nil unless it has ``EphemeralSeal/keySize`` bytes.
+        /// Creates a key pair from a random, single-use `secret`; nil unless it has ``EphemeralEncryption/keySize`` bytes.
         package init?(secret: [UInt8]) {
             guard secret.count == keySize else { return nil }
             self.secret = secret
@@ -29,12 +29,12 @@ package enum EphemeralSeal {
         package func open(_ sealed: [UInt8]) -> [UInt8]? {
             guard sealed.count >= keySize else { return nil }
             let other = Array(sealed.prefix(keySize))
-            guard let key = key(with: other, receiver: publicKey, sender: other) else { return nil }
+            guard let key = deriveSharedKey(with: other, receiver: publicKey, sender: other) else { return nil }
             return AES256GCM.open(sealed[keySize...], key: key, nonce: nonce, authenticating: [])
         }
 
         /// Derives the shared AES key by X25519; nil if the peer's public key is unsafe.
-        fileprivate func key(with other: [UInt8], receiver: [UInt8], sender: [UInt8]) -> SymmetricKey? {
+        fileprivate func deriveSharedKey(with other: [UInt8], receiver: [UInt8], sender: [UInt8]) -> SymmetricKey? {
             var shared = [UInt8](repeating: 0, count: keySize)
             nettle_curve25519_mul(&shared, secret, other)
             guard shared.contains(where: { $0 != 0 }) else { return nil }
@@ -51,8 +51,8 @@ package enum EphemeralSeal {
     ///   - secret: ``keySize`` random bytes that are used once.
     /// - Returns: The sender's public key followed by the ciphertext; nil for keys of the wrong size.
     package static func seal(_ plain: [UInt8], for publicKey: [UInt8], secret: [UInt8]) -> [UInt8]? {
-        guard publicKey.count == keySize, let own = Offer(secret: secret),
-            let key = own.key(with: publicKey, receiver: publicKey, sender: own.publicKey),
+        guard publicKey.count == keySize, let own = KeyPair(secret: secret),
+            let key = own.deriveSharedKey(with: publicKey, receiver: publicKey, sender: own.publicKey),
             let sealed = AES256GCM.seal(plain, key: key, nonce: nonce, authenticating: [])
         else { return nil }
         return own.publicKey + sealed

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct ClientKeyTests {
+@Suite struct ClientAddressHashTests {
     @Test func networksAreParsedWithPrefixLengths() throws {
         let yaml = Sample.listener(
             #"accept_proxy: [10.0.0.0/8, 192.0.2.1, "2001:db8::/32", "::1", unix, 0.0.0.0/0]"#,

@@ -3,7 +3,7 @@
 /// *The state changes only if the latest local check agrees with the change.* Then either the local thresholds or those
 /// of a majority of checkers decide. Peers' results can replace the repeated checks, but never the first one. See
 /// `docs/development/health-verdict.md`.
-package enum HealthRule {
+package enum HealthConsensusRule {
     /// The result of a member's checks of the backend.
     package struct CheckResult: Sendable, Equatable {
         /// Whether the backend is up after applying the healthy and unhealthy thresholds.
@@ -17,7 +17,7 @@ package enum HealthRule {
         }
 
         /// Whether the latest health check's result agrees with ``isUp``.
-        package var isSettled: Bool { isUp == lastCheckPassed }
+        package var lastCheckMatchesState: Bool { isUp == lastCheckPassed }
     }
 
     /// Returns the backend's new state, which is never down without a failed local check.
@@ -38,7 +38,7 @@ package enum HealthRule {
             return up > 0 && up * 2 >= peers.count ? .up : .unchecked
         }
         let found: CheckHistory.State = local.lastCheckPassed ? .up : .down
-        if found == before || local.isSettled { return found }
+        if found == before || local.lastCheckMatchesState { return found }
         let isConfirmed = peers.count { $0.isUp == local.lastCheckPassed } * 2 > checkerCount
         if isConfirmed, local.lastCheckPassed || !hasServed { return found }
         return local.isUp ? .up : .down

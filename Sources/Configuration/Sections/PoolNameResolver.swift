@@ -1,11 +1,11 @@
 /// Resolves the pool names in routes to indices.
-struct PoolNames {
+struct PoolNameResolver {
     /// The maximum number of pools listed in an "unknown pool" error.
     private static let maxListedPools = 10
 
     /// All pools, including partly invalid ones.
     let pools: [Pool]
-    private let indices: [String: Int]
+    private let indicesByName: [String: Int]
     private let names: [String]
     /// Whether `pools` could be parsed; if not, unknown names are not reported on top of its error.
     private let reportsUnknownNames: Bool
@@ -13,7 +13,7 @@ struct PoolNames {
     init(_ field: ConfigurationValue?, pools: [Pool]) {
         self.pools = pools
         names = pools.map(\.name)
-        indices = Dictionary(names.enumerated().map { ($1, $0) }, uniquingKeysWith: { first, _ in first })
+        indicesByName = Dictionary(names.enumerated().map { ($1, $0) }, uniquingKeysWith: { first, _ in first })
         reportsUnknownNames = !pools.isEmpty
     }
 
@@ -21,7 +21,7 @@ struct PoolNames {
     init(forFragment names: [String], first: Int) {
         pools = []
         self.names = names
-        indices = Dictionary(zip(names, first...), uniquingKeysWith: { first, _ in first })
+        indicesByName = Dictionary(zip(names, first...), uniquingKeysWith: { first, _ in first })
         reportsUnknownNames = true
     }
 
@@ -32,7 +32,7 @@ struct PoolNames {
     }
 
     /// Returns a map-based route target if `pool` contains variables; nil for a literal pool name.
-    func mappedTarget(by field: ConfigurationValue) -> Route.Target? {
+    func mapLookupTarget(by field: ConfigurationValue) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)
         field.checkVariables(in: template)
@@ -47,7 +47,7 @@ struct PoolNames {
     /// The index of the named pool; reports an error and returns nil if it does not exist.
     func index(_ field: ConfigurationValue) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
-        if let index = indices[name] { return index }
+        if let index = indicesByName[name] { return index }
         if reportsUnknownNames {
             let hint = field.report.hint(for: name, among: names, otherwise: "pools are \(formattedNames)")
             field.fail("no pool is named \(DiagnosticText.quoted(name))\(hint)")

@@ -2,7 +2,7 @@ import Backends
 import Statistics
 
 /// One event loop's connection and byte counts for one TCP listener and backend.
-final class StreamCounter {
+final class TCPBackendCounter {
     let pool: String
     /// The counted backend, or nil if this counter totals all removed backends.
     let backend: SharedBackend?
@@ -22,17 +22,17 @@ final class StreamCounter {
 }
 
 /// The counters of one tcp listener on one event loop.
-struct StreamCounters {
-    private var counters: [ObjectIdentifier: StreamCounter] = [:]
+struct TCPListenerCounters {
+    private var counters: [ObjectIdentifier: TCPBackendCounter] = [:]
     /// The counters of removed backends that still had connections at the last check.
-    private var drainingCounters: [StreamCounter] = []
+    private var drainingCounters: [TCPBackendCounter] = []
     /// The accumulated counts of removed backends, by pool, so that totals never decrease.
-    private var removedTotalsByPool: [String: StreamCounter] = [:]
+    private var removedTotalsByPool: [String: TCPBackendCounter] = [:]
 
     /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
-    mutating func countConnection(at backend: SharedBackend, of pool: LoopPool) -> StreamCounter {
+    mutating func countConnection(at backend: SharedBackend, of pool: LoopPool) -> TCPBackendCounter {
         let key = ObjectIdentifier(backend)
-        let counter = self.counters[key] ?? StreamCounter(pool: pool.settings.name, backend: backend)
+        let counter = self.counters[key] ?? TCPBackendCounter(pool: pool.settings.name, backend: backend)
         self.counters[key] = counter
         counter.openConnections += 1
         counter.totalConnections &+= 1
@@ -45,7 +45,7 @@ struct StreamCounters {
             self.drainingCounters.append(counter)
         }
         for counter in self.drainingCounters where counter.openConnections == 0 {
-            let removed = self.removedTotalsByPool[counter.pool] ?? StreamCounter(pool: counter.pool, backend: nil)
+            let removed = self.removedTotalsByPool[counter.pool] ?? TCPBackendCounter(pool: counter.pool, backend: nil)
             self.removedTotalsByPool[counter.pool] = removed
             removed.totalConnections &+= counter.totalConnections
             removed.bytesReceived &+= counter.bytesReceived
@@ -65,8 +65,8 @@ struct StreamCounters {
         self.removedTotalsByPool = self.removedTotalsByPool.filter { names.contains($0.key) }
     }
 
-    var totals: StreamTotals {
-        var totals = StreamTotals()
+    var totals: TCPStreamTotals {
+        var totals = TCPStreamTotals()
         for counter in Array(self.counters.values) + self.drainingCounters + self.removedTotalsByPool.values {
             totals.add(counter)
         }
@@ -75,7 +75,7 @@ struct StreamCounters {
 }
 
 /// TCP stream counters summed across event loops.
-struct StreamTotals: Sendable {
+struct TCPStreamTotals: Sendable {
     struct Key: Hashable, Sendable {
         var pool: String
         var backend: String
@@ -91,7 +91,7 @@ struct StreamTotals: Sendable {
 
     private(set) var counts: [Key: Counts] = [:]
 
-    fileprivate mutating func add(_ counter: StreamCounter) {
+    fileprivate mutating func add(_ counter: TCPBackendCounter) {
         let key = Key(pool: counter.pool, backend: counter.backend?.name ?? PoolReport.removedBackendsLabel)
         let counts = Counts(
             openConnections: counter.openConnections,
@@ -102,7 +102,7 @@ struct StreamTotals: Sendable {
         self.counts[key, default: Counts()].merge(counts)
     }
 
-    mutating func merge(_ other: StreamTotals) {
+    mutating func merge(_ other: TCPStreamTotals) {
         for (key, counts) in other.counts { self.counts[key, default: Counts()].merge(counts) }
     }
 
@@ -112,13 +112,15 @@ struct StreamTotals: Sendable {
             var streams = ListenerReport.Streams()
             (streams.pool, streams.backend) = (key.pool, key.backend)
             (streams.open, streams.total) = (counts.openConnections, Int(clamping: counts.totalConnections))
-            (streams.received, streams.sent) = (Int(clamping: counts.bytesReceived), Int(clamping: counts.bytesSent))
+            (streams.bytesReceived, streams.bytesSent) = (
+                Int(clamping: counts.bytesReceived), Int(clamping: counts.bytesSent)
+            )
             return streams
         }
     }
 }
 
-extension StreamTotals.Counts {
+extension TCPStreamTotals.Counts {
     fileprivate mutating func merge(_ other: Self) {
         self.openConnections += other.openConnections
         self.totalConnections &+= other.totalConnections

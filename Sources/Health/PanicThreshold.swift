@@ -3,7 +3,7 @@
 ///
 /// Off by default, since a 503 serves a client better than a backend that is known to fail. It suits pools whose checks
 /// may all fail for a reason that does not affect requests, or whose load a few backends cannot carry.
-package struct PanicRule: Sendable, Equatable {
+package struct PanicThreshold: Sendable, Equatable {
     /// The percentage of down backends (0 to 100) above which all backends get traffic, or nil to disable panic mode.
     package var threshold: Int?
 
@@ -17,7 +17,7 @@ package struct PanicRule: Sendable, Equatable {
     ///
     /// Draining backends are excluded from the total. Unchecked ones do not count as down, since they have no result to
     /// ignore.
-    package func applies(to states: [BackendState]) -> Bool {
+    package func isPanicMode(to states: [BackendState]) -> Bool {
         guard let threshold else { return false }
         let total = states.count { $0 != .draining }
         let down = states.count { $0 == .down || $0 == .ejected }
@@ -25,8 +25,8 @@ package struct PanicRule: Sendable, Equatable {
     }
 
     /// Whether each backend is usable: if it is up or, in panic mode, if it is not draining.
-    package func usable(_ states: [BackendState]) -> [Bool] {
-        let isPanic = applies(to: states)
+    package func usableFlags(_ states: [BackendState]) -> [Bool] {
+        let isPanic = isPanicMode(to: states)
         return states.map { $0 == .up || (isPanic && $0 != .draining) }
     }
 }

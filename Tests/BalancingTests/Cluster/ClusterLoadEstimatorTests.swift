@@ -3,18 +3,18 @@ import Testing
 
 @testable import Balancing
 
-@Suite struct WaterFillingTests {
+@Suite struct ClusterLoadEstimatorTests {
     private let names = (0..<20).map { "backend-\($0)" }
     private let own = Array(repeating: 0, count: 20)
 
-    private func report(_ counts: [Int], rate: Double? = 0) -> WaterFilling.Report {
-        let counts = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
-        return WaterFilling.Report(counts: counts, arrivalRate: rate)
+    private func report(_ counts: [Int], rate: Double? = 0) -> ClusterLoadEstimator.Report {
+        let counts = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
+        return ClusterLoadEstimator.Report(counts: counts, arrivalRate: rate)
     }
 
-    private func policy(_ names: [String]? = nil, members: [String] = ["a", "b", "c"]) -> WaterFilling {
-        var policy = WaterFilling(nodeName: "a", backends: names ?? self.names)
-        policy.setMembers(members.map { WaterFilling.Member(name: $0) })
+    private func policy(_ names: [String]? = nil, members: [String] = ["a", "b", "c"]) -> ClusterLoadEstimator {
+        var policy = ClusterLoadEstimator(nodeName: "a", backends: names ?? self.names)
+        policy.setMembers(members.map { ClusterLoadEstimator.Member(name: $0) })
         return policy
     }
 
@@ -33,7 +33,7 @@ import Testing
     @Test func no_target_is_minus_zero_while_the_count_of_a_backend_that_is_down_fades() {
         var policy = policy(["up", "down"])
         policy.setWeights([1, 0])
-        for backend in 0..<2 { policy.recordHold(backend: backend, seconds: 0.001) }
+        for backend in 0..<2 { policy.recordDuration(backend: backend, seconds: 0.001) }
         policy.receive(report([0, 1]), from: "b", now: .zero)
         let wrong = (0..<400).filter { step in
             policy.receive(report([0, 0]), from: "c", now: .milliseconds(step))
@@ -59,7 +59,7 @@ import Testing
         let mass = Float(zip(own, weights).reduce(1) { $0 + ($1.1 > 0 ? $1.0 : 0) })
         let usable = names.indices.filter { weights[$0] > 0 }
         let load = (usable.reduce(mass) { $0 + Float(counts[$1]) }) / Float(usable.count)
-        let held = counts.map { Float($0) + WaterFilling.nextRequestFraction(at: load) }
+        let held = counts.map { Float($0) + ClusterLoadEstimator.nextRequestFraction(at: load) }
         let levels = usable.filter { targets[$0] > 0 }.map { (held[$0] + targets[$0] * mass) / weights[$0] }
         guard let lowest = levels.min(), let highest = levels.max() else { return }
         #expect(highest - lowest < 0.001 * highest)
@@ -116,18 +116,18 @@ import Testing
                 if member == "b" { without.receive(report, from: member, now: now) }
             }
             let (backend, seconds) = (random.below(20), 0.001 * Double(1 + random.below(100)))
-            with.recordHold(backend: backend, seconds: seconds)
-            without.recordHold(backend: backend, seconds: seconds)
+            with.recordDuration(backend: backend, seconds: seconds)
+            without.recordDuration(backend: backend, seconds: seconds)
             with.refresh(own: own, now: now)
             without.refresh(own: own, now: now)
         }
-        with.setMembers([WaterFilling.Member(name: "a"), WaterFilling.Member(name: "b")])
-        without.setMembers([WaterFilling.Member(name: "a"), WaterFilling.Member(name: "b")])
+        with.setMembers([ClusterLoadEstimator.Member(name: "a"), ClusterLoadEstimator.Member(name: "b")])
+        without.setMembers([ClusterLoadEstimator.Member(name: "a"), ClusterLoadEstimator.Member(name: "b")])
         with.refresh(own: own, now: .seconds(3))
         without.refresh(own: own, now: .seconds(3))
         #expect(with.estimatedPeerInFlight == without.estimatedPeerInFlight)
         #expect(with.targets == without.targets)
-        with.setMembers([WaterFilling.Member(name: "a")])
+        with.setMembers([ClusterLoadEstimator.Member(name: "a")])
         #expect(with.estimatedPeerInFlight == names.map { _ in 0 })
         #expect(names.indices.allSatisfy { with.reportedPeerInFlight($0) == 0 })
     }
@@ -143,12 +143,12 @@ import Testing
 
     @Test func partial_report_refreshes_the_omitted_counts() {
         var policy = policy(["x", "y"])
-        for _ in 0..<200 { policy.recordHold(backend: 0, seconds: 0.1) }
+        for _ in 0..<200 { policy.recordDuration(backend: 0, seconds: 0.1) }
         policy.receive(report([10, 20]), from: "b", now: .zero)
         policy.refresh(own: [0, 0], now: .zero)
         policy.refresh(own: [0, 0], now: .milliseconds(100))
         #expect(policy.estimatedPeerInFlight.allSatisfy { $0 < 9 })
-        let changes = WaterFilling.Report(counts: [.init(backend: 0, inFlight: 12)])
+        let changes = ClusterLoadEstimator.Report(counts: [.init(backend: 0, inFlight: 12)])
         policy.receive(changes, from: "b", now: .milliseconds(100))
         for (remaining, told) in zip(policy.estimatedPeerInFlight, [Float(12), 20]) {
             #expect(abs(remaining - told) < 0.001)
@@ -160,8 +160,8 @@ import Testing
     @Test func reported_counts_decay_at_the_completion_rate() {
         var policy = policy(["fast", "slow"])
         for _ in 0..<2000 {
-            policy.recordHold(backend: 0, seconds: 0.01)
-            policy.recordHold(backend: 1, seconds: 1)
+            policy.recordDuration(backend: 0, seconds: 0.01)
+            policy.recordDuration(backend: 1, seconds: 1)
         }
         policy.refresh(own: [0, 0], now: .zero)
         policy.receive(report([100, 100]), from: "b", now: .zero)
@@ -175,7 +175,7 @@ import Testing
 
     @Test func unreported_peer_load_raises_the_level() {
         var policy = policy(["x", "y"])
-        for _ in 0..<1000 { policy.recordHold(backend: 0, seconds: 0.1) }
+        for _ in 0..<1000 { policy.recordDuration(backend: 0, seconds: 0.1) }
         policy.receive(report([100, 0], rate: 1000), from: "b", now: .zero)
         policy.refresh(own: [0, 0], now: .zero)
         #expect(policy.targets == [0, 1])
@@ -187,13 +187,13 @@ import Testing
     @Test func invalid_numbers_are_harmless() {
         var policy = policy(["x", "y"])
         let counts = [
-            WaterFilling.Report.Count(backend: 7, inFlight: 1), .init(backend: -1, inFlight: 1),
+            ClusterLoadEstimator.Report.Count(backend: 7, inFlight: 1), .init(backend: -1, inFlight: 1),
             .init(backend: 0, inFlight: .max), .init(backend: 1, inFlight: .min),
         ]
         for rate in [Double.infinity, .nan, -1, .greatestFiniteMagnitude] {
-            policy.receive(WaterFilling.Report(counts: counts, arrivalRate: rate), from: "b", now: .zero)
-            policy.recordHold(backend: 0, seconds: -1)
-            policy.recordHold(backend: 0, seconds: 1e30, count: 0)
+            policy.receive(ClusterLoadEstimator.Report(counts: counts, arrivalRate: rate), from: "b", now: .zero)
+            policy.recordDuration(backend: 0, seconds: -1)
+            policy.recordDuration(backend: 0, seconds: 1e30, count: 0)
             policy.refresh(own: [0, 0], now: .seconds(1))
             #expect(policy.targets.allSatisfy { 0...1 ~= $0 })
         }
@@ -224,7 +224,7 @@ import Testing
     }
 
     @Test func draining_member_has_no_rank() {
-        var policy = WaterFilling(nodeName: "a", backends: backends)
+        var policy = ClusterLoadEstimator(nodeName: "a", backends: backends)
         policy.setMembers([.init(name: "a"), .init(name: "b"), .init(name: "c", acceptsWork: false)])
         #expect(policy.nodeCount == 2)
         #expect(policy.tieBreakRanks == TieBreakRanks.ranks(of: "a", among: ["b"], backendNameHashes: backends))

@@ -2,8 +2,8 @@ import Health
 import Testing
 
 /// How local and peer results combine.
-@Suite struct HealthRuleTests {
-    private typealias CheckResult = HealthRule.CheckResult
+@Suite struct HealthConsensusRuleTests {
+    private typealias CheckResult = HealthConsensusRule.CheckResult
 
     private static let reaches = CheckResult(isUp: true, lastCheckPassed: true)
     private static let hasJustFailed = CheckResult(isUp: true, lastCheckPassed: false)
@@ -18,7 +18,7 @@ import Testing
         hasServed: Bool = false,
         _ others: CheckResult...
     ) -> CheckHistory.State {
-        HealthRule.state(
+        HealthConsensusRule.state(
             before: before,
             local: own,
             hasServed: hasServed,
@@ -36,7 +36,12 @@ import Testing
     @Test func passing_local_check_overrules_peers() {
         for others in Self.peerResults {
             for count in others.count...others.count + 1 {
-                let next = HealthRule.state(before: .up, local: Self.reaches, peers: others, checkerCount: count)
+                let next = HealthConsensusRule.state(
+                    before: .up,
+                    local: Self.reaches,
+                    peers: others,
+                    checkerCount: count
+                )
                 #expect(next == .up, "\(others)")
             }
         }
@@ -45,7 +50,12 @@ import Testing
     @Test func nothing_is_down_without_a_failed_check_of_this_nodes_own() {
         for others in Self.peerResults {
             for before in Self.states where before != .down {
-                let next = HealthRule.state(before: before, local: nil, peers: others, checkerCount: others.count)
+                let next = HealthConsensusRule.state(
+                    before: before,
+                    local: nil,
+                    peers: others,
+                    checkerCount: others.count
+                )
                 #expect(next != .down, "\(before), \(others)")
             }
         }
@@ -53,7 +63,9 @@ import Testing
 
     @Test func a_node_by_itself_goes_by_its_thresholds() {
         for before in Self.states {
-            for own in Self.all where own.isSettled { #expect(state(before, own: own) == (own.isUp ? .up : .down)) }
+            for own in Self.all where own.lastCheckMatchesState {
+                #expect(state(before, own: own) == (own.isUp ? .up : .down))
+            }
         }
         #expect(state(.up, own: Self.hasJustFailed) == .up)
         #expect(state(.down, own: Self.hasJustSucceeded) == .down)
@@ -82,16 +94,21 @@ import Testing
     }
 
     @Test func majority_failure_or_any_recovery_triggers_a_check() {
-        #expect(HealthRule.needsImmediateCheck(.up, peers: [Self.hasJustFailed]))
-        #expect(!HealthRule.needsImmediateCheck(.up, peers: [Self.unreachable, Self.reaches]))
-        #expect(HealthRule.needsImmediateCheck(.up, peers: [Self.unreachable, Self.reaches, Self.hasJustFailed]))
+        #expect(HealthConsensusRule.needsImmediateCheck(.up, peers: [Self.hasJustFailed]))
+        #expect(!HealthConsensusRule.needsImmediateCheck(.up, peers: [Self.unreachable, Self.reaches]))
         #expect(
-            HealthRule.needsImmediateCheck(.down, peers: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded])
+            HealthConsensusRule.needsImmediateCheck(.up, peers: [Self.unreachable, Self.reaches, Self.hasJustFailed])
         )
-        #expect(!HealthRule.needsImmediateCheck(.down, peers: [Self.unreachable, Self.hasJustFailed]))
         #expect(
-            !HealthRule.needsImmediateCheck(.up, peers: [])
-                && !HealthRule.needsImmediateCheck(.unchecked, peers: [Self.unreachable])
+            HealthConsensusRule.needsImmediateCheck(
+                .down,
+                peers: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded]
+            )
+        )
+        #expect(!HealthConsensusRule.needsImmediateCheck(.down, peers: [Self.unreachable, Self.hasJustFailed]))
+        #expect(
+            !HealthConsensusRule.needsImmediateCheck(.up, peers: [])
+                && !HealthConsensusRule.needsImmediateCheck(.unchecked, peers: [Self.unreachable])
         )
     }
 }

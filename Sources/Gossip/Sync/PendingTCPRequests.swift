@@ -10,7 +10,7 @@ struct TransferSections: OptionSet, Sendable {
 }
 
 /// The TCP requests that are awaiting a response.
-struct PendingExchanges: Sendable {
+struct PendingTCPRequests: Sendable {
     enum Purpose: Sendable, Equatable {
         /// Fetches the cluster state for the first time.
         case join

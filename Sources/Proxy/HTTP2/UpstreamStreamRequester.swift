@@ -1,7 +1,7 @@
 import EventLoops
 
 /// An object that requests a stream from an HTTP/2 connection pool.
-protocol StreamOwner: AnyObject {
+protocol UpstreamStreamRequester: AnyObject {
     /// The host that the connection must be dedicated to, or nil if hosts share connections.
     var host: String? { get }
 
