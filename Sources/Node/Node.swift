@@ -66,9 +66,8 @@ package final class Node: Sendable {
         let merged = MergedConfiguration(configuration.assigningSockets(inherited), first)
         let configuration = merged.effective
         Self.warn(ofUnused: inherited, by: configuration, logger: logger)
-        let controlGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        (self.logger, self.controlGroup) = (logger, MultiThreadedEventLoopGroup(numberOfThreads: 1))
         let controlLoop = controlGroup.next()
-        (self.logger, self.controlGroup) = (logger, controlGroup)
         let lists = RemoteListClient(on: controlLoop, logger: logger)
         let lookup = lookup ?? Resolver(configuration.resolver)
         let discovery = Discovery(lookup: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)

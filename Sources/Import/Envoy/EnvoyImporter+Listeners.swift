@@ -60,18 +60,16 @@ extension EnvoyImporter {
             }
         }
         if Self.expectsProxyHeader(document, chains) {
-            listener.settings["accept_proxy"] = [
-                "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7",
-            ]
+            let privateNetworks: Setting = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
+            listener.settings["accept_proxy"] = privateNetworks
             comments.append("accept_proxy: list the proxies that may send a PROXY header; Envoy accepted any.")
         }
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
         listener.acceptsIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
         let info = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
-        listener.routes = RouteAssembler(listenerInfo: info, listenerProtocol: listener.kind, remarks: remarks).routes(
-            of: steps
-        )
+        let assembler = RouteAssembler(listenerInfo: info, listenerProtocol: listener.kind, remarks: remarks)
+        listener.routes = assembler.routes(of: steps)
         importedConfig.listeners.append(listener)
     }
 

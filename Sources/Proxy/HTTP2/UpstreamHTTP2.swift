@@ -12,7 +12,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The HTTP/2 settings and limits for backends.
     static let configuration = HTTP2Configuration(responseLimits: ResponseReader.limits)
 
-    /// A strong reference to the backend pool, which keeps the unowned HTTP/2 connection pool alive.
+    /// A strong reference to the backend's pool, which keeps the unowned HTTP/2 connection pool alive.
     let pool: LoopPool
     unowned(unsafe) let connectionPool: HTTP2ConnectionPool
     let backend: LoopBackend
