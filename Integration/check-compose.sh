@@ -77,7 +77,7 @@ broken_drain() {
 }
 broken_weight() { broken_drain; }
 # Backends are chosen without regard to the requests that they have in flight.
-broken_uneven_front() { configuration '/^  work:/,/^  # What/s/least_connections/round_robin/'; }
+broken_uneven_front() { configuration '/^  work:/,/^  vital:/s/least_connections/round_robin/'; }
 # The intruder has the right key.
 broken_attack() {
     # shellcheck disable=SC2016

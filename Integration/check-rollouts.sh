@@ -103,7 +103,7 @@ all_understand() {
     local name
     for name in a b c d; do
         roll "$name" list
-        ! matches "$SAID" 'earlier|no response|status [^0]' || return 1
+        ! matches "$SAID" 'require a newer release|no response|status [^0]' || return 1
     done
 }
 

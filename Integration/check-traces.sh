@@ -157,7 +157,7 @@ check_trouble() {
     expect "spans beyond the queue are counted" exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0
     terminate "$EDGE_PROCESS" 15
     expect "the node ends all the same (status $EXIT_STATUS, $TOOK s)" test "$EXIT_STATUS" = 0
-    expect "the log has told of it in a few lines" test "$(grep --count --extended-regexp 'collector|spans' "$WORK/edge.log")" -le 6
+    expect "the log has told of it in a few lines" test "$(grep --count --extended-regexp 'collector|spans|span export' "$WORK/edge.log")" -le 6
 }
 
 check_reload() {

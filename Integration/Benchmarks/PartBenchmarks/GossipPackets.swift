@@ -16,16 +16,16 @@ func benchmarkGossip() {
     Benchmark("gossip-seal-a-report") { benchmark in
         var (sealer, _, payload) = try samplePackets(part)
         benchmark.startMeasurement()
-        for _ in benchmark.scaledIterations { blackHole(sealer.packet(payload)) }
+        for _ in benchmark.scaledIterations { blackHole(sealer.sealPacket(payload)) }
         benchmark.stopMeasurement()
     }
     Benchmark("gossip-open-a-report") { benchmark in
         var (sealer, opener, payload) = try samplePackets(part)
         // Replay protection rejects a repeated packet, so each iteration needs a new one.
-        let packets = benchmark.scaledIterations.compactMap { _ in sealer.packet(payload) }
+        let packets = benchmark.scaledIterations.compactMap { _ in sealer.sealPacket(payload) }
         benchmark.startMeasurement()
         for packet in packets {
-            guard case .opened = opener.packet(packet) else { throw UnexpectedResult() }
+            guard case .opened = opener.openPacket(packet) else { throw UnexpectedResult() }
         }
         benchmark.stopMeasurement()
     }
@@ -39,8 +39,8 @@ private func samplePackets(_ part: LoadMessage) throws -> (PacketSealer, PacketO
     }
     let (sender, receiver) = (MemberIdentity(name: "lb-1", epoch: 1_000), MemberIdentity(name: "lb-2", epoch: 2_000))
     return (
-        PacketSealer(own: sender, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
-        PacketOpener(own: receiver, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
+        PacketSealer(localIdentity: sender, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
+        PacketOpener(localIdentity: receiver, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
         writer.bytes
     )
 }

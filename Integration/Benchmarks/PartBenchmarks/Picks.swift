@@ -1,4 +1,5 @@
 import Balancing
+import Base
 import Benchmark
 
 /// Picking and releasing a backend, with each algorithm, and with least connections in a cluster.
@@ -14,7 +15,7 @@ func benchmarkPicks() {
             benchmarkPick("pick-\(algorithm)-\(count)-backends", from: table)
         }
         let coordinator = PoolCoordinator(node: "lb-1", backends: backends)
-        let table = PickTable(algorithm: .leastConnections, backends: backends, board: coordinator.board)
+        let table = PickTable(algorithm: .leastConnections, backends: backends, loadTargets: coordinator.loadTargets)
         benchmarkPick("pick-leastConnections-in-a-cluster-\(count)-backends", from: table)
     }
 }

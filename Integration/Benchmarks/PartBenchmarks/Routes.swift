@@ -36,7 +36,7 @@ func benchmarkMaps() {
             Array("/api/v2/customers/1234567/orders".utf8).withUnsafeBytes { path in
                 benchmark.startMeasurement()
                 for _ in benchmark.scaledIterations {
-                    budget.renew()
+                    budget.reset()
                     blackHole(index.find(path, budget))
                 }
                 benchmark.stopMeasurement()
