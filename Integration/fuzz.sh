@@ -38,6 +38,8 @@ fuzz() {
 }
 
 needed_step "build" build_fuzzer
-for target in ${*:-$("$DEBUG_PRODUCTS/Fuzz")}; do background_step "$target" fuzz "$target"; done
+targets=$*
+if [[ -z $targets ]]; then targets=$("$DEBUG_PRODUCTS/Fuzz"); fi
+for target in $targets; do background_step "$target" fuzz "$target"; done
 wait_for_steps
 end_steps
