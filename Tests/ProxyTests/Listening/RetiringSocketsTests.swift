@@ -6,14 +6,30 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-@Suite struct RetiringSocketsTests {
+@Suite final class RetiringSocketsTests {
     private let old: ListeningSocket
     private let port: Int
+    /// Reserves the port on all addresses, since a port that is free on 127.0.0.1 may be in use on another address.
+    private let reservation: CInt
 
     init() throws {
-        self.old = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
-        self.port = try #require(self.old.localAddress.port)
+        let reservation = socket(AF_INET6, CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        var (address, size) = (sockaddr_in6(), socklen_t(MemoryLayout<sockaddr_in6>.size))
+        address.sin6_family = sa_family_t(AF_INET6)
+        let isBound = withUnsafeMutablePointer(to: &address) { pointer in
+            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                bind(reservation, $0, size) == 0 && getsockname(reservation, $0, &size) == 0
+            }
+        }
+        try #require(isBound)
+        var isReusable: CInt = 1
+        setsockopt(reservation, SOL_SOCKET, SO_REUSEADDR, &isReusable, socklen_t(MemoryLayout<CInt>.size))
+        self.reservation = reservation
+        self.port = Int(UInt16(bigEndian: address.sin6_port))
+        self.old = try ListeningSocket.open(.ip("127.0.0.1", port: self.port))
     }
+
+    deinit { close(self.reservation) }
 
     /// Whether another socket of this user could share the port.
     private func isShared(_ socket: ListeningSocket) -> Bool {
