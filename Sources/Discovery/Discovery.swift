@@ -102,14 +102,14 @@ package final class Discovery: Sendable {
     /// Sets the functions that query other cluster members when a lookup fails.
     package func apply(_ peerQueries: PeerListQueries) { self.peerQueries.withLock { $0 = peerQueries } }
 
-    /// The cached addresses of a backend hostname, for responding to cluster peers.
+    /// The cached addresses of a backend hostname, for responding to other members.
     ///
     /// Nil if unknown.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
         state.withLock { $0.lists.hostAddresses[host]?.cached.aged(at: .now) }
     }
 
-    /// The cached SRV records of a name, for responding to cluster peers.
+    /// The cached SRV records of a name, for responding to other members.
     ///
     /// Nil if unknown.
     package func services(of name: String) -> AgedList<ServiceRecord>? {
