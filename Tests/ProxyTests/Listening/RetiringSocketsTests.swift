@@ -14,18 +14,18 @@ import Testing
 
     init() throws {
         let reservation = socket(AF_INET6, CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        var (address, size) = (sockaddr_in6(), socklen_t(MemoryLayout<sockaddr_in6>.size))
-        address.sin6_family = sa_family_t(AF_INET6)
-        let isBound = withUnsafeMutablePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(reservation, $0, size) == 0 && getsockname(reservation, $0, &size) == 0
-            }
+        // A sockaddr_in6 for [::]:0, which starts with the family and the port.
+        var address = [UInt16(AF_INET6)] + [UInt16](repeating: 0, count: 13)
+        let isBound = address.withUnsafeMutableBytes { bytes in
+            var size = socklen_t(bytes.count)
+            let pointer = bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self)
+            return bind(reservation, pointer, size) == 0 && getsockname(reservation, pointer, &size) == 0
         }
         try #require(isBound)
         var isReusable: CInt = 1
         setsockopt(reservation, SOL_SOCKET, SO_REUSEADDR, &isReusable, socklen_t(MemoryLayout<CInt>.size))
         self.reservation = reservation
-        self.port = Int(UInt16(bigEndian: address.sin6_port))
+        self.port = Int(UInt16(bigEndian: address[1]))
         self.old = try ListeningSocket.open(.ip("127.0.0.1", port: self.port))
     }
 
