@@ -21,9 +21,10 @@ simulate_clusters() {
     APUS_SIMULATION_SEEDS=10000 "$APUS_ROOT/Integration/test.sh" --filter '^Simulation\.'
 }
 
+# HeapTrimmerTests measures glibc's allocator, which the sanitizer replaces.
 test_with_sanitizer() {
     APUS_BUILD_DIRECTORY=$APUS_ROOT/.build-asan APUS_ONLY=Cryptography,Encoders,EventLoops,HTTPWire,Multiplexing,Proxy,Routing \
-        ASAN_OPTIONS=detect_leaks=0 "$APUS_ROOT/Integration/test.sh" --sanitize=address
+        ASAN_OPTIONS=detect_leaks=0 "$APUS_ROOT/Integration/test.sh" --sanitize=address --skip HeapTrimmerTests
 }
 
 build_package() {

@@ -103,7 +103,7 @@ import Testing
         var reader = BodyReader(RequestFraming.length(1 << 62))
         var bytes = ByteBuffer(string: "abcd")
         #expect(reader.read(&bytes, as: .asReceived) { _ in } == .needsMore)
-        #expect(reader.remainingContentLength == (1 << 62) - 4)
+        #expect(reader.remainingContentLength == 0x3FFF_FFFF_FFFF_FFFC as UInt64)
     }
 
     @Test func a_close_delimited_body_is_forwarded_at_every_split() {
