@@ -18,7 +18,7 @@ package final class IssuedCertificates: Sendable {
         /// The private key shared by all self-signed certificates.
         var key: SigningKey?
         /// The TLS-ALPN-01 challenge contexts by SNI name.
-        var alpnChallenges: [String: (answer: String, context: NIOSSLContext)] = [:]
+        var alpnChallenges: [String: (response: String, context: NIOSSLContext)] = [:]
     }
 
     /// The ALPN protocol of TLS-ALPN-01 validation (RFC 8737 section 3).
@@ -66,19 +66,19 @@ package final class IssuedCertificates: Sendable {
         return failed.sorted()
     }
 
-    private func replaceALPNChallenges(_ answers: [String: String]) {
+    private func replaceALPNChallenges(_ responses: [String: String]) {
         let (known, key) = self.state.withLockedValue { ($0.alpnChallenges, $0.key) }
         let start = "\(ACMEOrderMachine.ChallengeType.tls.rawValue) "
-        var (alpnChallenges, made) = ([String: (answer: String, context: NIOSSLContext)](), key)
-        for (lookupKey, answer) in answers where lookupKey.hasPrefix(start) {
+        var (alpnChallenges, made) = ([String: (response: String, context: NIOSSLContext)](), key)
+        for (lookupKey, response) in responses where lookupKey.hasPrefix(start) {
             let name = String(lookupKey.dropFirst(start.count))
             let serverName = IPAddress(name)?.reverseName ?? name
-            if let same = known[serverName], same.answer == answer {
+            if let same = known[serverName], same.response == response {
                 alpnChallenges[serverName] = same
             } else {
                 made = made ?? SigningKey.generate()
-                alpnChallenges[serverName] = made.flatMap { Self.challengeContext(answer, for: name, key: $0) }.map {
-                    (answer: answer, context: $0)
+                alpnChallenges[serverName] = made.flatMap { Self.challengeContext(response, for: name, key: $0) }.map {
+                    (response: response, context: $0)
                 }
             }
         }
@@ -90,9 +90,9 @@ package final class IssuedCertificates: Sendable {
     }
 
     /// Builds the TLS context for a TLS-ALPN-01 challenge; returns nil if BoringSSL fails.
-    private static func challengeContext(_ answer: String, for name: String, key: SigningKey) -> NIOSSLContext? {
+    private static func challengeContext(_ response: String, for name: String, key: SigningKey) -> NIOSSLContext? {
         let now = Int(time(nil))
-        let hash = SHA256.hash(Array(answer.utf8))
+        let hash = SHA256.hash(Array(response.utf8))
         guard
             let pem = SelfSignedCertificate.pem(
                 names: [.init(text: name)],
@@ -168,7 +168,7 @@ package final class IssuedCertificates: Sendable {
     /// If `isExpected`, only tokens of this cluster's pending orders get a response.
     package func keyAuthorization(to token: String, isExpected: Bool) -> String? {
         self.state.withLockedValue { state in
-            if let answer = state.published.keyAuthorizations[token] { return answer }
+            if let response = state.published.keyAuthorizations[token] { return response }
             return isExpected ? nil : state.published.thumbprint.map { "\(token).\($0)" }
         }
     }

@@ -115,19 +115,19 @@ struct DynamicRoutes {
     /// Rebuilds the groups whose fragments changed, and returns whether their rejections and ACME hosts changed.
     ///
     /// `poolIndex` maps a pool name to its index in the merged configuration.
-    mutating func update(poolIndex: (String) -> Int) -> (refusals: Bool, orderedHosts: Bool) {
+    mutating func update(poolIndex: (String) -> Int) -> (rejections: Bool, orderedHosts: Bool) {
         for (host, wasWanted) in certificateWasRequestedByHost
         where wasWanted != (certificateRequestCountByHost[host] != nil) {
             let index = RouteGroup.bucket(of: .exact(host))
             buckets[index].invalidateAll()
             staleBuckets.insert(index)
         }
-        var differ = (refusals: false, orderedHosts: false)
+        var differ = (rejections: false, orderedHosts: false)
         for index in staleBuckets {
             var bucket = buckets[index]
             bucket.update { makeGroup(of: $0, in: index, owners: $1, poolIndex: poolIndex) }
             let (before, after) = (buckets[index].groups, bucket.groups)
-            if before.flatMap(\.rejections) != after.flatMap(\.rejections) { differ.refusals = true }
+            if before.flatMap(\.rejections) != after.flatMap(\.rejections) { differ.rejections = true }
             if before.flatMap(\.acmeHosts) != after.flatMap(\.acmeHosts) { differ.orderedHosts = true }
             buckets[index] = bucket
         }

@@ -160,7 +160,7 @@ struct MergedFragments {
                 return index
             }
             configuration.listeners[index].dynamicRoutes = routesByListenerIndex[index]?.groups ?? []
-            if differ?.refusals == true { diagnosticsChanged = true }
+            if differ?.rejections == true { diagnosticsChanged = true }
             guard differ?.orderedHosts == true else { continue }
             let hosts = configuration.listeners[index].dynamicRoutes.flatMap(\.acmeHosts).sorted()
             let origin = "listener \(configuration.listeners[index].name)"
